@@ -35,6 +35,7 @@ type jobCall struct {
 	Headers   bool   `json:"headers,omitempty"`
 	Token     string `json:"token,omitempty"`
 	DryRun    bool   `json:"dry_run,omitempty"`
+	Running   bool   `json:"running,omitempty"`
 
 	*replacement
 	*listing
@@ -96,6 +97,10 @@ type jobView struct {
 	BodyBase64    []byte   `json:"body_base64"`
 	HeadersJSON   string   `json:"headers_json"`
 	Running       *jobView `json:"running"`
+	ResultJSON    string   `json:"result_json"`
+	ResultError   string   `json:"result_error"`
+	ProgressJSON  string   `json:"progress_json"`
+	Stopping      bool     `json:"stopping"`
 }
 
 func (v *jobView) body() []byte {

@@ -8,6 +8,7 @@ type Result string
 // The results of a call that has made its change.
 const (
 	ResultCancelled Result = "cancelled"
+	ResultStopping  Result = "stopping" // by [Queue.CancelRunning]
 	ResultPromoted  Result = "promoted"
 	ResultUpdated   Result = "updated"
 	ResultRetried   Result = "retried"
@@ -41,19 +42,26 @@ func (q *Queue[T]) Cancel(ctx context.Context, id string) (bool, error) {
 //
 // With ResultRunning the run goes on, but a replacement that was waiting for it has been removed.
 func (q *Queue[T]) CancelWithResult(ctx context.Context, id string) (Result, error) {
-	return q.change(ctx, "cancel", id)
+	return q.change(ctx, "cancel", id, false)
+}
+
+// CancelRunning is like [Queue.CancelWithResult], but also stops a job that has started, and then
+// returns [ResultStopping]. Within a second, the handler's context is cancelled with [ErrCancelled].
+// The job is never retried. It is finished if its handler completes first, which [Queue.Watch] tells.
+func (q *Queue[T]) CancelRunning(ctx context.Context, id string) (Result, error) {
+	return q.change(ctx, "cancel", id, true)
 }
 
 // Promote ends the delay of a delayed job, or of one that waits for a retry, and returns
 // [ResultPromoted]. For any other job it returns the state.
 func (q *Queue[T]) Promote(ctx context.Context, id string) (Result, error) {
-	return q.change(ctx, "promote", id)
+	return q.change(ctx, "promote", id, false)
 }
 
 // Drop deletes the dead jobs with this id, which can then be used again, and returns
 // [ResultDropped]. For any other job it returns the state.
 func (q *Queue[T]) Drop(ctx context.Context, id string) (Result, error) {
-	return q.change(ctx, "drop", id)
+	return q.change(ctx, "drop", id, false)
 }
 
 // Retry runs a dead job again, with all its attempts, and returns [ResultRetried]. For any other
@@ -68,11 +76,13 @@ func (q *Queue[T]) Rerun(ctx context.Context, id string) (Result, error) {
 	return q.changeLatest(ctx, "rerun", id)
 }
 
-func (q *Queue[T]) change(ctx context.Context, op, id string) (Result, error) {
+func (q *Queue[T]) change(ctx context.Context, op, id string, running bool) (Result, error) {
 	if err := q.checkByID(ctx, id); err != nil {
 		return "", err
 	}
-	reply, err := q.askByID(ctx, q.newChange(op, id))
+	call := q.newChange(op, id)
+	call.Running = running
+	reply, err := q.askByID(ctx, call)
 	if err != nil {
 		return "", err
 	}

@@ -233,7 +233,7 @@ func TestNodesThatBecomeAClusterAnswerForOneThatIsDown(t *testing.T) {
 		case strings.HasPrefix(url, "b:"):
 			return 502, ""
 		case strings.HasSuffix(url, "/info"):
-			return 200, `{"features":["calls"],"peers":[]}`
+			return 200, `{"features":["results"],"peers":[]}`
 		case strings.HasSuffix(url, "/calls") && calls.Add(1) == 1:
 			return 200, `{"replies":[{"outcome":"absent","scope":"node","result":"not_found"}]}`
 		}

@@ -17,6 +17,8 @@ var (
 	ErrLeaseLost = errors.New("tsq: lease lost")
 	// ErrShutdown is the [context.Cause] of a handler's context at its worker's ShutdownTimeout.
 	ErrShutdown = errors.New("tsq: the worker is shutting down")
+	// ErrCancelled is the [context.Cause] of a handler's context after [Queue.CancelRunning].
+	ErrCancelled = errors.New("tsq: the job is cancelled")
 )
 
 // The library's values of [Error.Code], and the most common of nsqd's.
@@ -35,6 +37,7 @@ const (
 	CodeTopicFull       = "TOPIC_FULL"       // see the setting max_depth
 	CodeInvalidDelay    = "INVALID_DEFER"    // see the setting max_delay
 	CodeInvalidSetting  = "INVALID_SETTING"  // a declared setting was refused
+	CodeResultsNotKept  = "RESULTS_NOT_KEPT" // see QueueOptions.KeepResults
 	CodeInvalidSchedule = "INVALID_SCHEDULE" // a declared schedule was refused
 
 	// CodeDurabilityUnavailable means that no node could keep the topic's setting durability.

@@ -2,6 +2,7 @@ package tsq
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 )
 
@@ -59,6 +60,14 @@ type FoundJob[T any] struct {
 	// Running is the earlier job with this id, while this one waits for the end of that run.
 	// See [ReplaceAfterRun].
 	Running *FoundJob[T]
+	// Result is what its handler has returned, if the queue has KeepResults.
+	Result json.RawMessage
+	// ResultError says why that could not be stored.
+	ResultError string
+	// Progress is what the current run has last reported.
+	Progress json.RawMessage
+	// Stopping reports that the job is cancelled, but its run has not ended yet.
+	Stopping bool
 }
 
 // Find looks up the latest job with an id. It returns [ErrNotFound] only if every node was asked,
@@ -85,6 +94,7 @@ func foundJob[T any](view *jobView) *FoundJob[T] {
 		Name: view.Name, Key: view.Key, Priority: view.Priority,
 		Attempts: view.Attempts, Interruptions: view.Interruptions, Repeat: view.Repeat, Error: view.Error, Worker: view.Worker,
 		Added: timeOf(view.Added), Started: timeOf(view.Started), Died: timeOf(view.Died), Finished: timeOf(view.Finished),
+		Result: rawOf(view.ResultJSON), ResultError: view.ResultError, Progress: rawOf(view.ProgressJSON), Stopping: view.Stopping,
 	}
 	if view.State == Delayed {
 		job.Due = timeOf(view.Due)
@@ -101,6 +111,13 @@ func dataOf[T any](body []byte) *T {
 		return data
 	}
 	return nil
+}
+
+func rawOf(text string) json.RawMessage {
+	if text == "" {
+		return nil
+	}
+	return json.RawMessage(text)
 }
 
 func timeOf(unixMs int64) time.Time {

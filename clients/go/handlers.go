@@ -45,7 +45,8 @@ func Handle[T any](handler func(context.Context, *Job[T]) error) Handler {
 //
 // A job is finished if its handler returns nil. It is retried after a panic, and after an error
 // that is not from [Reject], [Postpone] or [HoldQueue]. The handler's context has the values of ctx, but is
-// cancelled only with [ErrLeaseLost] or [ErrShutdown]; see also [Stopping]. A handler that outlasts
+// cancelled only with [ErrLeaseLost], [ErrCancelled] or [ErrShutdown]; see also [Stopping]. For a
+// handler with a result, see [Returning]. A handler that outlasts
 // its job's MaxRunTime, or else the setting max_run_time, has failed, and is no longer waited for.
 // Nor is one that outlasts ShutdownTimeout.
 //

@@ -14,7 +14,7 @@ import (
 )
 
 // neededFeature is in the /info of an nsqd that has everything that the library uses.
-const neededFeature = "calls"
+const neededFeature = "results"
 
 type nodeInfo struct {
 	Features []string `json:"features"`
@@ -90,6 +90,8 @@ var fieldOfReply = map[string][]byte{
 	"/topic/settings":  []byte(`"settings"`),
 	"/pub/batch":       []byte(`"results"`),
 	callsPath:          []byte(`"replies"`),
+	watchPath:          []byte(`"updates"`),
+	progressPath:       []byte(`"results"`),
 	"/receive":         []byte(`"messages"`),
 	"/finish":          []byte(`"results"`),
 	"/extend":          []byte(`"results"`),

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// renewalInterval is short, because the reply to a renewal tells of a cancellation.
+const renewalInterval = 500 * time.Millisecond
+
 // restartTime is how long handlers continue while nsqd is down, and so cannot end their leases.
 const restartTime = time.Minute
 
@@ -23,6 +26,11 @@ type lease struct {
 	deadline   time.Duration
 	isReported atomic.Bool // see reportTooLong
 
+	keepsResult, isLastAttempt bool
+	isCancelled                atomic.Bool
+	result                     atomic.Pointer[report] // without its token
+	progress                   atomic.Pointer[string]
+
 	// ctx tells the handler to stop. nsqd may honour the token even then, as after a long outage.
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
@@ -33,10 +41,13 @@ type lease struct {
 	isUnsaved bool // see setUnsaved
 	renewedAt time.Time
 	downAt    time.Time // when its nsqd was last known to be down
+
+	sentProgress   string
+	progressSentAt time.Time
 }
 
 func (w *worker) keepRenewing() {
-	interval := w.client.interval
+	interval := min(w.client.interval, renewalInterval)
 	for sleep(w.requests, interval); w.requests.Err() == nil; sleep(w.requests, interval) {
 		w.forEachRun(w.checkTimes)
 		w.renewOlderThan(interval / 2)
@@ -93,6 +104,11 @@ func (w *worker) renew(leases []*lease) tokenReply {
 	defer w.mu.Unlock()
 	w.learnRunLimit(reply)
 	for i, l := range leases {
+		// The lease is renewed until the handler has ended, so no job of its key runs beside it.
+		if reply.outcome(i) == "ok" && reply.Results[i].Stop {
+			l.isCancelled.Store(true)
+			l.cancel(ErrCancelled)
+		}
 		switch outcome := reply.outcome(i); {
 		case outcome == "ok" && sentAt.After(l.renewedAt):
 			l.renewedAt = sentAt
@@ -123,22 +139,16 @@ func (w *worker) lose(l *lease, reason string) {
 // groupByNode divides leases into groups that each fit in one request.
 func groupByNode(leases []*lease) (groups [][]*lease) {
 	open := map[*node]int{}
+	resultBytes := map[*node]int{}
 	for _, l := range leases {
 		i, exists := open[l.node]
-		if !exists || len(groups[i]) == maxConcurrency {
+		resultBytes[l.node] += l.resultBytes()
+		if !exists || len(groups[i]) == maxConcurrency || resultBytes[l.node] > maxSharedResultBytes {
 			i = len(groups)
-			open[l.node] = i
+			open[l.node], resultBytes[l.node] = i, l.resultBytes()
 			groups = append(groups, nil)
 		}
 		groups[i] = append(groups[i], l)
 	}
 	return groups
-}
-
-func tokensOf(leases []*lease) []string {
-	tokens := make([]string, len(leases))
-	for i, l := range leases {
-		tokens[i] = l.token
-	}
-	return tokens
 }

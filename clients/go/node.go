@@ -43,6 +43,7 @@ type node struct {
 
 	// The job calls of all queues share these.
 	reads, changes *sharer[*encodedCall, *callReply]
+	watcher        *watcher
 }
 
 func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duration, log *slog.Logger) *node {
@@ -53,6 +54,7 @@ func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duratio
 	n.pool.Store(newTransport(tlsConfig, 2*timeout))
 	n.direct.Store(newDirectPool(address, n.header, 2*timeout))
 	n.reads, n.changes = newSharer(n, callsPath, n.sendCalls), newSharer(n, callsPath, n.sendCalls)
+	n.watcher = newWatcher(n, timeout)
 	return n
 }
 
@@ -71,7 +73,7 @@ func (n *node) try(ctx context.Context, timeout time.Duration, send attempt) err
 func (n *node) sendJSON(ctx context.Context, method, path string, query url.Values, fields, reply any) (err error) {
 	var body []byte
 	if fields != nil {
-		if body, err = json.Marshal(fields); err != nil {
+		if body, err = marshalPlain(fields); err != nil {
 			return fmt.Errorf("tsq: %w", err)
 		}
 	}

@@ -51,6 +51,24 @@ func (q *Queue[T]) FindTx(ctx context.Context, tx Tx, id string) (*FoundJob[T], 
 	return nil, ErrNotFound
 }
 
+// outlastOutbox reads the outbox until the relay has taken a job, since nsqd cannot tell of it before.
+func (q *Queue[T]) outlastOutbox(ctx context.Context, tx Tx, id string) error {
+	for reads := 0; ; reads++ {
+		if row, err := q.decidingRow(ctx, tx, id); err != nil || row == nil || row.has("##cancel") {
+			return err
+		}
+		checked, _ := q.checkOutbox(tx) // decidingRow has tried that
+		hasWritten, err := queryText(ctx, checked, "SELECT (txid_current_if_assigned() IS NOT NULL)::text")
+		if err != nil {
+			return fmt.Errorf("tsq: cannot read the outbox %s: %w", q.outboxTable, err)
+		}
+		if hasWritten == "true" {
+			return fmt.Errorf("tsq: the relay cannot publish a job before its transaction has committed; commit before you wait for job %q", id)
+		}
+		sleep(ctx, q.client.pause(reads))
+	}
+}
+
 // decidingRow returns nil if the id has no rows. A second add is a duplicate, and decides nothing.
 func (q *Queue[T]) decidingRow(ctx context.Context, tx Tx, id string) (deciding *storedRow, err error) {
 	if tx, err = q.checkOutbox(tx); err != nil {

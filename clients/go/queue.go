@@ -23,6 +23,9 @@ type QueueOptions struct {
 	Retry string
 	// OrderBy, if it is "key", makes jobs with the same key run one at a time and in order.
 	OrderBy string
+	// KeepResults stores each handler's result, for [ResultOf]. It is kept for a day, or for as long as
+	// the setting keep_finished says.
+	KeepResults bool
 	// Settings are other settings, such as "rate" and "durability". They must not contradict the fields above.
 	Settings Settings
 	// Schedules are the queue's schedules by name. Unless this is nil, schedules that were declared
@@ -40,6 +43,13 @@ type Job[T any] struct {
 	Message
 	Name string
 	Data T
+}
+
+// IsLastAttempt reports whether the handler's job becomes a dead letter if this attempt fails.
+// Outside a worker it is false.
+func IsLastAttempt(ctx context.Context) bool {
+	l := leaseOf(ctx)
+	return l != nil && l.isLastAttempt
 }
 
 // Queue is a queue of jobs whose data has the type T.
@@ -109,7 +119,7 @@ func (c *Client) queueSettings(given QueueOptions) (Settings, error) {
 		c.warnOnce("Retry is the delay before a retry, and this value is read as Attempts: 1; write that instead", "retry", given.Retry)
 		given.Attempts = 1
 	}
-	for name, value := range withoutZeros(Settings{"max_attempts": given.Attempts, "retry": given.Retry, "order_by": given.OrderBy}) {
+	for name, value := range withoutZeros(Settings{"max_attempts": given.Attempts, "retry": given.Retry, "order_by": given.OrderBy, "keep_results": given.KeepResults}) {
 		if other, isGiven := settings[name]; isGiven && fmt.Sprint(other) != fmt.Sprint(value) {
 			return nil, invalidSetting("%q is %v in Settings, but %v in a field of QueueOptions; give only one", name, other, value)
 		}

@@ -4,19 +4,20 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"time"
 )
 
 type receiveRequest struct {
-	Topic    string   `json:"topic"`
-	Channel  string   `json:"channel"`
-	ClientID string   `json:"client_id"`
-	Max      int      `json:"max"`
-	Wait     string   `json:"wait"`
-	Lease    string   `json:"lease"`
-	Finish   []string `json:"finish,omitempty"`
-	Declared bool     `json:"declared,omitempty,string"`
-	Existing string   `json:"existing,omitempty"`
+	Topic    string `json:"topic"`
+	Channel  string `json:"channel"`
+	ClientID string `json:"client_id"`
+	Max      int    `json:"max"`
+	Wait     string `json:"wait"`
+	Lease    string `json:"lease"`
+	Finish   []any  `json:"finish,omitempty"`
+	Declared bool   `json:"declared,omitempty,string"`
+	Existing string `json:"existing,omitempty"`
 }
 
 type receiveReply struct {
@@ -35,6 +36,8 @@ type receiveReply struct {
 	} `json:"messages"`
 	Scope        string `json:"scope"`
 	MaxRunTimeMs int64  `json:"max_run_time_ms"`
+	MaxAttempts  int    `json:"max_attempts"`
+	KeepsResults bool   `json:"keeps_results"`
 }
 
 // receive finishes some leases, and asks for up to count new ones.
@@ -46,7 +49,7 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 		Max:      count,
 		Wait:     formatDuration(wait),
 		Lease:    formatDuration(w.client.lease),
-		Finish:   tokensOf(finished),
+		Finish:   entriesOf(finished, finish.path),
 		Declared: w.isQueue,
 	}
 	var reply receiveReply
@@ -70,6 +73,7 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 	if reply.Scope == "node" && len(reply.Messages) == 0 {
 		w.lookElsewhere(n)
 	}
+	w.noteResults(finished, reply.tokenReply)
 	var unsaved []*lease
 	for i, l := range finished {
 		delete(w.held, l)
@@ -97,6 +101,11 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 			receivedAt: now,
 			renewedAt:  now,
 		}
+		maxAttempts := reply.MaxAttempts
+		if own := m.Headers["##max_attempts"]; own != "" {
+			maxAttempts, _ = strconv.Atoi(own) // nsqd has checked it
+		}
+		l.keepsResult, l.isLastAttempt = reply.KeepsResults && w.isQueue, maxAttempts > 0 && m.Attempts >= maxAttempts
 		if _, hasOwn := m.Headers[runTimeHeader]; hasOwn && m.RunLimitMs == 0 {
 			w.client.warnOnce("a job's own MaxRunTime has no effect: it must be a duration from 1s to 7d", "topic", w.topic)
 		}

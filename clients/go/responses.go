@@ -14,17 +14,19 @@ var (
 	errUnsaved    = errors.New("nsqd has applied the response, but cannot save or replicate it")
 )
 
+const progressPath = "/progress"
+
 // A response is a request to one of the routes that take tokens.
 type response struct {
 	path      string
 	isRepeat  bool
 	isTooLong bool
-	Tokens    []string `json:"tokens"`
-	Delay     string   `json:"delay,omitempty"`
-	Reason    string   `json:"reason,omitempty"`
-	Error     string   `json:"error,omitempty"`
-	Stack     string   `json:"stack,omitempty"`
-	Stopping  bool     `json:"stopping,omitempty,string"`
+	Tokens    []any  `json:"tokens"`
+	Delay     string `json:"delay,omitempty"`
+	Reason    string `json:"reason,omitempty"`
+	Error     string `json:"error,omitempty"`
+	Stack     string `json:"stack,omitempty"`
+	Stopping  bool   `json:"stopping,omitempty,string"`
 }
 
 var (
@@ -45,8 +47,10 @@ type tokenReply struct {
 }
 
 type tokenResult struct {
-	Outcome string `json:"outcome"`
-	Unsaved bool   `json:"unsaved"`
+	Outcome     string `json:"outcome"`
+	Unsaved     bool   `json:"unsaved"`
+	Stop        bool   `json:"stop"`
+	ResultError string `json:"result_error"`
 }
 
 // isPending reports whether the response has yet to reach its log.
@@ -101,7 +105,7 @@ func (w *worker) takeFinished(n *node) (taken []*lease, free int) {
 // sendGathered finishes the leases that have gathered for a node, unless enough requests are under
 // way. A request that is repeated no longer counts, so that it holds up no other. It needs the lock.
 func (w *worker) sendGathered(n *node) {
-	count := min(len(w.gathered[n]), maxConcurrency)
+	count := countThatFits(w.gathered[n])
 	if count == 0 || w.finishing[n] == maxFinishRequests {
 		return
 	}
@@ -114,6 +118,7 @@ func (w *worker) sendGathered(n *node) {
 		w.finishing[n]--
 		w.sendGathered(n)
 	})
+	w.sendGathered(n)
 }
 
 // respond sends a response for leases of one node. It needs the lock.
@@ -140,6 +145,10 @@ func (w *worker) confirm(leases []*lease, r response, afterFirst func()) {
 			r = response{path: "/requeue", Error: "cannot postpone: " + err.Error()}
 			continue
 		}
+		if r.path == finish.path && hasCode(err, "HTTP_413", "BODY_TOO_BIG") && w.dropResult(leases, err) {
+			continue
+		}
+		w.noteResults(leases, reply)
 		limit := 10 * w.client.lease
 		if w.isStopping() || hasCode(err, "WRONG_NODE") {
 			limit = w.client.lease
@@ -170,6 +179,13 @@ func (w *worker) confirm(leases []*lease, r response, afterFirst func()) {
 		}
 		r.isRepeat = true
 		sleep(w.requests, w.client.pause(failures))
+	}
+}
+
+// noteResults reports the results that nsqd has not stored.
+func (w *worker) noteResults(leases []*lease, reply tokenReply) {
+	for i := range min(len(leases), len(reply.Results)) {
+		w.reportBadResult(leases[i], reply.Results[i].ResultError)
 	}
 }
 
@@ -217,7 +233,7 @@ func (w *worker) warnUnconfirmed(l *lease, reason error) {
 
 // sendTokens prefers the node that the leases came from. It may return outcomes with an error.
 func (w *worker) sendTokens(leases []*lease, r response) (reply tokenReply, err error) {
-	r.Tokens = tokensOf(leases)
+	r.Tokens = entriesOf(leases, r.path)
 	err = w.client.pick(leases[0].node).try(w.requests, w.client.requestTimeout, func(ctx context.Context, n *node) error {
 		return n.sendJSON(ctx, "POST", r.path, nil, r, &reply)
 	})

@@ -52,6 +52,6 @@ func (w *worker) endAtLimit(l *lease) {
 // reportTooLong logs once, although the handler, the timer and nsqd may each notice the limit.
 func (w *worker) reportTooLong(l *lease) {
 	if !l.isReported.Swap(true) {
-		w.log.Error(handlerFailed, "id", l.id, "error", errTooLong, "limit", w.limitOf(l))
+		w.log.Error(handlerFailed, "id", l.id, "error", errTooLong, "limit", w.limitOf(l), "retried", l.isRetried())
 	}
 }

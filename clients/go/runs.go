@@ -114,6 +114,7 @@ func (w *worker) responseTo(l *lease, err error, stack string) response {
 		return tooLong
 	}
 	if err == nil && !wasStopped {
+		w.reportBadResult(l, orZero(l.result.Load()).ResultError)
 		return finish
 	}
 	if err != nil && isNil(err) {
@@ -143,7 +144,7 @@ func (w *worker) responseTo(l *lease, err error, stack string) response {
 	case wasStopped, w.isStopping() && errors.Is(err, context.Canceled):
 		return interrupted
 	}
-	r := response{path: "/requeue", Error: fmt.Sprintf("%.1024s", err.Error()), Stack: fmt.Sprintf("%.4096s", stack)}
+	r := response{path: "/requeue", Error: shortened(err.Error()), Stack: fmt.Sprintf("%.4096s", stack)}
 	if errors.As(err, &rejection{}) {
 		r.path = "/reject"
 	}
@@ -154,9 +155,12 @@ func (w *worker) responseTo(l *lease, err error, stack string) response {
 	if stack != "" {
 		log = log.With("stack", stack)
 	}
-	log.Error(handlerFailed, "id", l.id, "error", err)
+	log.Error(handlerFailed, "id", l.id, "error", err, "retried", r.path != "/reject" && l.isRetried())
 	return r
 }
+
+// isRetried reports whether the job runs again if this attempt fails.
+func (l *lease) isRetried() bool { return !l.isLastAttempt && !l.isCancelled.Load() }
 
 // handled is called when a handler has ended. It returns false if the handler was abandoned.
 func (w *worker) handled(l *lease, r response) bool {

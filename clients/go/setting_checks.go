@@ -30,6 +30,7 @@ var otherNames = map[string]string{
 	"ratelimit limiter limit":                                                `write "rate", such as "10/s"`,
 	"unique uniquefor uniquettl uniqueopts dedupe deduplication":             `give each job an ID in AddOptions; "dedupe_for" is how long it stays taken`,
 	"retention resultsexpirein removeoncomplete completedjobretentionperiod": `write "keep_finished" for records of jobs, or "retain_for" for a topic's history`,
+	"resultbackend storeresults keepresult ignoreresult":                     "give KeepResults in QueueOptions",
 	"priority strictpriority xmaxpriority":                                   `give Priority in AddOptions; a topic also needs "priorities"`,
 	"delay processin processat scheduledat eta":                              "give Delay or At in AddOptions",
 	"xmessagettl expiration expires":                                         `write "ttl", such as "1h"`,

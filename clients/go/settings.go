@@ -59,7 +59,9 @@ func withUnderscores(settings Settings) Settings {
 
 // withoutZeros removes the values that stand for omitted options.
 func withoutZeros(settings Settings) Settings {
-	maps.DeleteFunc(settings, func(_ string, value any) bool { return value == 0 || value == "" || value == time.Duration(0) })
+	maps.DeleteFunc(settings, func(_ string, value any) bool {
+		return value == 0 || value == false || value == "" || value == time.Duration(0)
+	})
 	return settings
 }
 

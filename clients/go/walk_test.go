@@ -133,6 +133,9 @@ func change(target reflect.Value, edit func(reflect.Value)) {
 func run(t *testing.T, name string, index int, v *variation) (o outcome) {
 	w, f := newWorld(), callable(t, name)
 	defer w.stop()
+	if name == "Queue.Watch" || strings.HasPrefix(name, "ResultOf") {
+		w.finishJob()
+	}
 	args := make([]reflect.Value, f.Type().NumIn())
 	for i := range args {
 		args[i] = reflect.New(f.Type().In(i)).Elem()
@@ -199,6 +202,8 @@ func isTiny(value any) bool { return value.(time.Duration) > 0 && value.(time.Du
 // isPassive reports whether a method only serves an interface or reads, and so has nothing to refuse.
 func isPassive(name string) bool {
 	owner, _, _ := strings.Cut(name, ".")
-	return slices.Contains([]string{"Error", "Headers", "Message", "Settings", "Stopping"}, owner) ||
+	return slices.Contains([]string{"Error", "ResultError", "Headers", "Message", "Settings", "Stopping", "IsLastAttempt"}, owner) ||
+		name == "UpdateProgress" || // outside a worker; see TestProgressIsCheckedThrottledAndRepeated
+
 		name == "Client.Close" || name == "Server.Jobs"
 }

@@ -28,6 +28,8 @@ import (
 var entryPoints = map[string]any{
 	"NewClient": tsq.NewClient, "NewQueue": tsq.NewQueue[any], "Handle": tsq.Handle[any], "Pgx": tsq.Pgx[struct{}, pgxRow],
 	"HoldQueue": tsq.HoldQueue, "Postpone": tsq.Postpone, "Reject": tsq.Reject, "Stopping": tsq.Stopping, "NewServer": tsqtest.NewServer,
+	"Returning": tsq.Returning[any, any], "ResultOf": tsq.ResultOf[any, any], "ResultOfTx": tsq.ResultOfTx[any, any],
+	"UpdateProgress": tsq.UpdateProgress, "IsLastAttempt": tsq.IsLastAttempt, "ResultError": &tsq.ResultError{},
 	"Client": &tsq.Client{}, "Queue": &tsq.Queue[any]{}, "Server": &tsqtest.Server{},
 	"Error": &tsq.Error{}, "Headers": &tsq.Headers{}, "Settings": tsq.Settings{}, "Message": tsq.Message{},
 }
@@ -123,7 +125,7 @@ func inputsFor(t *testing.T, place, field string, kind reflect.Type) []input {
 		return []input{{nil, message}, {reflect.New(kind.Elem()).Interface(), message}}
 	case **tsqtest.Server:
 		return []input{{nil, message}, {&tsqtest.Server{}, noPanic}}
-	case **tsq.Error, **tsq.Headers, *tsq.Message:
+	case **tsq.Error, **tsq.ResultError, **tsq.Headers, *tsq.Message:
 		return []input{{}}
 	}
 	switch {
@@ -166,6 +168,12 @@ func newWorld() *world {
 	return w
 }
 
+// finishJob is for the calls that wait for the job's end.
+func (w *world) finishJob() {
+	queue := tsq.NewQueue[any](w.server.Client(), "q", &tsq.QueueOptions{KeepResults: true})
+	must(0, w.drain(queue, func(context.Context, *tsq.Message) error { return nil }))
+}
+
 func (w *world) stop() {
 	w.cancel()
 	slog.SetDefault(w.before)
@@ -179,6 +187,7 @@ func (w *world) usual(t *testing.T, kind reflect.Type) any {
 		w.client, w.queue, w.server, &tsq.Error{}, &tsq.Headers{}, tsq.Settings{}, tsq.Message{}, "q", []byte("{}"), time.Hour, tomorrow,
 		tsq.Config{Transport: w}, &tsq.AddOptions{}, &tsq.WorkOptions{}, []tsq.NewJob[any]{{Data: 1}, {Data: 2}},
 		&tsq.QueueOptions{Schedules: map[string]tsq.Schedule{"tick": {Every: time.Hour, Data: 1}}},
+		&tsq.ResultError{}, func(*tsq.FoundJob[any]) bool { return true }, func(context.Context, *tsq.Job[any]) (any, error) { return 1, nil },
 		&tsq.ListOptions{}, tsq.Changes[any]{Data: pointer[any](3)},
 		succeed, tsq.Handlers{"": succeed}, func(context.Context, *tsq.Job[any]) error { return nil },
 		func(ctx context.Context) error {
@@ -281,6 +290,8 @@ func (w *world) use(result reflect.Value) (err error) {
 	case reflect.TypeFor[tsq.Tx]():
 		tx, _ := result.Interface().(tsq.Tx)
 		_, err = w.queue.AddTx(w.ctx, tx, 1, nil)
+	case reflect.TypeFor[func(context.Context, *tsq.Job[any]) error]():
+		err = w.drain(w.queue, tsq.Handle(result.Interface().(func(context.Context, *tsq.Job[any]) error)))
 	case reflect.TypeFor[tsq.Handler]():
 		err = w.drain(w.queue, result.Interface().(tsq.Handler))
 	}

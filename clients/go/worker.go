@@ -80,21 +80,22 @@ type worker struct {
 
 	scopeWarning, nameWarning sync.Once
 
-	mu          sync.Mutex
-	held        map[*lease]struct{} // the leases to renew
-	runs        map[*lease]struct{} // the leases whose handlers are waited for
-	busy        int                 // the jobs that run, or whose responses are being sent
-	unsaved     int                 // how many of those are free again, since nsqd has applied the response
-	abandoned   int                 // the handlers that still run, but have no slot
-	holds       int                 // the holds on their way to nsqd
-	batch       int                 // the number of the last batch
-	batchRuns   int                 // how many of runs are from that batch
-	isLingering bool                // whether the next request is only waiting for them
-	hasBacklog  bool                // whether that batch was full
-	finished    []*lease            // the leases that the next request will finish
-	gathered    map[*node][]*lease  // the leases that the next /finish to a node will finish
-	finishing   map[*node]int       // how many of those requests are under way
-	flushTimer  *time.Timer         // finishes them if it does not come
+	mu            sync.Mutex
+	held          map[*lease]struct{} // the leases to renew
+	runs          map[*lease]struct{} // the leases whose handlers are waited for
+	busy          int                 // the jobs that run, or whose responses are being sent
+	unsaved       int                 // how many of those are free again, since nsqd has applied the response
+	abandoned     int                 // the handlers that still run, but have no slot
+	holds         int                 // the holds on their way to nsqd
+	batch         int                 // the number of the last batch
+	batchRuns     int                 // how many of runs are from that batch
+	isLingering   bool                // whether the next request is only waiting for them
+	hasBacklog    bool                // whether that batch was full
+	finished      []*lease            // the leases that the next request will finish
+	gathered      map[*node][]*lease  // the leases that the next /finish to a node will finish
+	finishing     map[*node]int       // how many of those requests are under way
+	sendsProgress map[*node]bool      // see keepSendingProgress
+	flushTimer    *time.Timer         // finishes them if it does not come
 }
 
 func (c *Client) work(ctx context.Context, from source, handler Handler, options WorkOptions) error {
@@ -111,20 +112,21 @@ func (c *Client) work(ctx context.Context, from source, handler Handler, options
 	defer giveUp()
 	host, _ := os.Hostname() // only a label in statistics
 	w := &worker{
-		source:      from,
-		client:      c,
-		log:         c.log.With("topic", from.topic),
-		clientID:    fmt.Sprintf("%.50s-%d", host, os.Getpid()),
-		handler:     handler,
-		concurrency: concurrency,
-		running:     ctx,
-		requests:    requests,
-		inbox:       make(chan *lease, concurrency),
-		changed:     make(chan struct{}, 1),
-		held:        map[*lease]struct{}{},
-		runs:        map[*lease]struct{}{},
-		gathered:    map[*node][]*lease{},
-		finishing:   map[*node]int{},
+		source:        from,
+		client:        c,
+		log:           c.log.With("topic", from.topic),
+		clientID:      fmt.Sprintf("%.50s-%d", host, os.Getpid()),
+		handler:       handler,
+		concurrency:   concurrency,
+		running:       ctx,
+		requests:      requests,
+		inbox:         make(chan *lease, concurrency),
+		changed:       make(chan struct{}, 1),
+		held:          map[*lease]struct{}{},
+		runs:          map[*lease]struct{}{},
+		gathered:      map[*node][]*lease{},
+		finishing:     map[*node]int{},
+		sendsProgress: map[*node]bool{},
 	}
 	w.values = context.WithValue(values, workerKey{}, w)
 	c.workers.Store(w, true)

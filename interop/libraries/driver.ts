@@ -36,6 +36,7 @@ export interface DriverConfig {
   readonly attempts?: number
   readonly retry?: string
   readonly orderBy?: string
+  readonly keepResults?: boolean
   readonly settings?: object
   readonly schedules?: object
   readonly outboxTable?: string
@@ -57,6 +58,11 @@ export interface TestJob {
   readonly crash?: boolean
   /** How long it then works, unless its lease is lost. */
   readonly ms?: number
+  /** What it reports before it works. */
+  readonly progress?: unknown
+  /** What it returns: this value, or else a text of that many bytes. */
+  readonly result?: unknown
+  readonly resultBytes?: number
   readonly error?: string
   readonly reject?: string
   readonly panic?: string
@@ -176,6 +182,8 @@ export class WorkerProcess implements Disposable {
  * - `counts`, `list`, `pause`, `resume` and `isPaused` are as in Node. Jobs are as from `find`.
  * - `recordsSince` returns Unix ms, or null.
  * - `hold` takes `delayMs` or `atMs`. Without either, it ends the hold.
+ * - `result` takes an `id` and `waitMs`, and returns `{ result }` or `{ reason }`. `results` waits for all `ids` at once.
+ * - `watch` returns all that it has seen. With `cancels`, it calls `cancelRunning` after the first.
  * - `measure` makes a series of calls for bench/calls, which describes it.
  */
 export interface Calls {

@@ -31,6 +31,7 @@ const PAGES: Readonly<Record<string, readonly Expected[]>> = {
   'job-failures': [SILENT, ONLY_COMPILES],
   'job-ids': [/^delayed\n[Tt]rue\n$/, /^replaced\n$/, SILENT, SILENT],
   'past-jobs': [/^no record\n$/],
+  results: [/^\/reports\/7\.pdf\n$/, /^running .*3.*\nfinished/m, /^stopping\ncancelled\n$/],
   'long-jobs': [/^downloading https:\S+\n$/, ONLY_COMPILES],
   'queue-settings': [SILENT, SILENT],
   connecting: [SILENT, ONLY_COMPILES],
@@ -116,7 +117,8 @@ async function runAll(
     if (prints === ONLY_COMPILES) continue
     await t.test(name, async () => {
       using program = new WorkerProcess(commandOf(example), folder.at(`${name}.log`))
-      const isWorker = /\.(?:work|workByName|consume)\(/i.test(code) && !code.includes('tsqtest')
+      const endsByItself = /tsqtest|stop=stop|^go /m.test(code)
+      const isWorker = /\.(?:work|workByName|consume)\(/i.test(code) && !endsByItself
       if (isWorker) {
         const hasPrinted = (): boolean => !program.isRunning || prints.test(program.output)
         await until(`${name} prints ${prints.source}`, hasPrinted, PATIENT)

@@ -21,6 +21,7 @@ type call struct {
 	DelayMs                         int64  `json:"delay_ms"`
 	AfterRun                        bool   `json:"after_run"`
 	IfID                            string `json:"if_id"`
+	Running                         bool
 	State                           tsq.State
 	Where, Name, After              string
 	Limit                           int
@@ -57,7 +58,14 @@ func (s *Server) perform(t *topic, c call) object {
 	case j == nil:
 		return object{"outcome": "absent", "result": tsq.ResultNotFound}
 	case c.Op == "cancel" && j.hasNotStarted():
+		if run := j.runBefore(); run != nil && c.Running {
+			s.cancel(j, false)
+			return s.perform(t, c)
+		}
 		return s.cancel(j, c.DryRun)
+	case c.Op == "cancel" && j.State == tsq.Running && c.Running:
+		j.isStopping = true
+		return done(tsq.ResultStopping)
 	case c.Op == "promote" && j.State == tsq.Delayed:
 		j.State = tsq.Waiting
 		return done(tsq.ResultPromoted)
@@ -111,7 +119,7 @@ func (j *job) hasRecord() bool {
 }
 
 func (t *topic) keepsFinished() bool {
-	return !slices.Contains([]string{"<nil>", "off", "no", "false", "0"}, fmt.Sprint(t.settings["keep_finished"]))
+	return t.keepsResults() || !slices.Contains([]string{"<nil>", "off", "no", "false", "0"}, fmt.Sprint(t.settings["keep_finished"]))
 }
 
 func (s *Server) cancel(j *job, isDryRun bool) object {
@@ -177,7 +185,9 @@ func (s *Server) view(j *job) object {
 	case tsq.Delayed:
 		view["due"] = s.realTime(j.due)
 	case tsq.Finished:
-		view["outcome"] = "completed"
+		view["outcome"], view["result_json"], view["result_error"] = "completed", j.Result, j.finish.ResultError
+	case tsq.Running:
+		view["progress_json"], view["stopping"] = j.Progress, j.isStopping
 	case tsq.Dead:
 		view["died"] = s.realTime(j.ended)
 	}

@@ -42,12 +42,13 @@ type message struct {
 // fields are those of all routes' JSON bodies.
 type fields struct {
 	message
+	watchRequest
 	Messages                             []message
 	Settings, Defaults                   object
 	Topic, Channel, Delay, Reason, Error string
 	Calls                                []call
 	Max                                  int
-	Finish, Tokens                       []string
+	Finish, Tokens                       []entry
 }
 
 // RoundTrip serves the requests that the library sends.
@@ -75,7 +76,13 @@ func (s *Server) RoundTrip(request *http.Request) (*http.Response, error) {
 		time.Sleep(pollTime)
 	}
 	// The reply is encoded without the lock, so it must share no map that changes.
-	reply, status := s.serve(path, query, given), http.StatusOK
+	var reply any
+	if path == "/watch" {
+		reply = s.watch(request.Context(), given.watchRequest)
+	} else {
+		reply = s.serve(path, query, given)
+	}
+	status := http.StatusOK
 	if _, isRefused := reply.(refusal); isRefused {
 		status = http.StatusBadRequest
 	}
@@ -92,7 +99,7 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 	t := s.topic(cmp.Or(query.Get("topic"), given.Topic))
 	switch path {
 	case "/info":
-		return object{"features": []string{"calls"}}
+		return object{"features": []string{"calls", "results"}}
 	case "/delivering":
 		return []byte("OK")
 	case "/channel/declare":
@@ -134,8 +141,10 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 			return refusal{"UNSUPPORTED_ARG", "tsqtest lets only one channel of a topic be consumed"}
 		}
 		results := s.respond("/finish", fields{Tokens: given.Finish})
-		return object{"results": results, "messages": s.deliver(t, given.Max)}
-	case "/finish", "/extend", "/requeue", "/postpone", "/reject":
+		return object{
+			"results": results, "messages": s.deliver(t, given.Max), "keeps_results": t.keepsResults(), "max_attempts": cmp.Or(t.maxAttempts, defaultAttempts),
+		}
+	case "/finish", "/extend", "/progress", "/requeue", "/postpone", "/reject":
 		return object{"results": s.respond(path, given)}
 	}
 	return refusal{"NOT_FOUND", "tsqtest does not have this route"}
@@ -211,7 +220,7 @@ func (s *Server) deliver(t *topic, count int) (messages []object) {
 	for _, j := range waiting[:min(count, len(waiting))] {
 		s.deliveries++
 		token := strconv.Itoa(s.deliveries)
-		s.leases[token], j.State = j, tsq.Running
+		s.leases[token], j.State, j.Progress = j, tsq.Running, ""
 		j.Attempts++
 		messages = append(messages, object{
 			"token": token, "publish_id": j.ID, "key": j.Key, "attempts": j.Attempts, "headers": j.Headers, "body_base64": j.Body,
@@ -222,15 +231,25 @@ func (s *Server) deliver(t *topic, count int) (messages []object) {
 }
 
 func (s *Server) respond(path string, given fields) (results []object) {
-	for _, token := range given.Tokens {
-		j := s.leases[token]
+	for _, e := range given.Tokens {
+		j := s.leases[e.Token]
 		if j == nil {
 			results = append(results, object{"outcome": "lost"})
 			continue
 		}
-		results = append(results, object{"outcome": "ok"})
-		if path != "/extend" {
-			delete(s.leases, token)
+		result := object{"outcome": "ok"}
+		switch results = append(results, result); path {
+		case "/extend":
+			if j.isStopping {
+				result["stop"] = true
+			}
+		case "/progress":
+			j.Progress = e.Progress
+		default:
+			delete(s.leases, e.Token)
+			if j.finish = e; e.Result != nil {
+				j.Result = *e.Result
+			}
 			s.endRun(j, path, given)
 		}
 	}
@@ -242,6 +261,10 @@ func (s *Server) endRun(j *job, path string, given fields) {
 	switch {
 	case path == "/finish":
 		s.end(j, tsq.Finished)
+	case j.isStopping:
+		if s.end(j, tsq.Cancelled); j.topic.latest[j.ID] == j {
+			delete(j.topic.latest, j.ID)
+		}
 	case given.Reason == "unhandled":
 		j.Attempts--
 		s.enqueue(j, "1s")

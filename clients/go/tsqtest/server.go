@@ -1,7 +1,8 @@
 // Package tsqtest tests an application's use of tsq in memory, without nsqd.
 //
 // A [Server] has ids, delays, priorities, attempts, holds and dead jobs, and answers every call of a queue.
-// With the setting keep_finished, it keeps every record. It retries a failed job at once, and a
+// With the setting keep_finished, it keeps every record, and with KeepResults every result.
+// It has progress, watches and CancelRunning. It retries a failed job at once, and a
 // lease never expires. A job's MaxRunTime passes in real time.
 // A job with a Key is refused unless its queue has declared order_by or fair_by, and a message with
 // the ID of one from the last 5 minutes is dropped unless dedupe_by is off. The server applies no other
@@ -31,6 +32,10 @@ type Job struct {
 	Error string
 	// MaxRunTime is its own limit, or 0.
 	MaxRunTime time.Duration
+	// Result is its result as JSON, if its queue has KeepResults.
+	Result string
+	// Progress is what its current or last run has reported last, as JSON.
+	Progress string
 }
 
 type job struct {
@@ -41,6 +46,8 @@ type job struct {
 	added, due, ended time.Duration // on the server's clock
 	maxAttempts       int           // 0 for the topic's
 	priority          int
+	isStopping        bool
+	finish            entry
 }
 
 func (j *job) hasNotStarted() bool { return j.State == tsq.Waiting || j.State == tsq.Delayed }
@@ -63,7 +70,8 @@ type Server struct {
 	leases     map[string]*job // by token
 	deliveries int
 	endings    int
-	answers    map[string]object // by the token of each change that was made
+	answers    map[string]object         // by the token of each change that was made
+	watchers   map[string]map[int]*watch // by id, and then by key
 	now        time.Duration
 }
 

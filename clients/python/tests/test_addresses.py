@@ -110,7 +110,7 @@ def test_a_wrong_port_or_scheme_is_refused_at_once(nsqd, proxy):
 
 
 def test_an_older_nsqd_is_refused_by_name(proxy, url, topic):
-    proxy.rewrite = lambda body: body.replace(b'"calls"', b'"other"')
+    proxy.rewrite = lambda body: body.replace(b'"results"', b'"other"')
     for call in (
         lambda: Queue(topic, proxy.url).add(1),
         lambda: Queue(topic, proxy.url).work(print, signals=False),

@@ -70,7 +70,7 @@ def server():
         (lambda q: Job(DATA)["id"], "job.data['id']"),
         (lambda q: Job(DATA).attemptsMade, "use attempts"),
         (lambda q: Message(b"").ack(), "return from the handler"),
-        (lambda q: tsq.Added("a", False, "added").get(), "no results"),
+        (lambda q: tsq.Added("a", False, "added").get(), "result(id)"),
         (lambda q: tsq.EventBus, "write Client"),
         (lambda q: q.add(DATA, job_id="a"), "added in the last hour"),
         (lambda q: tsq.Reject("no", requeue=True), "raise an exception"),

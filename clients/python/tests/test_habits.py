@@ -54,7 +54,7 @@ def said(caplog, advice):
         (AsyncClient, "url", "give url= to AsyncClient()"),
         (partial(Job, 1, published_ms=1), "attempts", "give attempts= and retry="),
         (partial(Job, 1, published_ms=1), "timeout", "max_run_time="),
-        (partial(Job, 1, published_ms=1), "result", "no results"),
+        (partial(Job, 1, published_ms=1), "result", "keep_results=True"),
     ],
 )
 def test_an_assigned_option_is_kept_and_reported_once(caplog, create, name, advice):

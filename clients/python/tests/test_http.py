@@ -165,7 +165,7 @@ def test_only_a_cluster_passes_over_a_silent_first_address(
         "q", [listener_url, f"{listener_url}/other"], lease=50 if is_passed_over else 5
     )._transport
     other = transport.nodes[1]
-    other.known_info = {"features": ["calls"], **info}
+    other.known_info = {"features": ["results"], **info}
 
     async def chosen(node, _):
         return node

@@ -36,7 +36,9 @@ REQUIRED = {
     "id": "a",
     "jobs": [tsq.NewJob(1)],
     "name": "mail",
+    "progress": 1,
     "queue": "mail",
+    "reason": "dead",
     "status": "added",
     "topic": "orders",
 } | dict.fromkeys(["attempts", "completed", "due", "error", "key", "state"])
@@ -139,8 +141,9 @@ class Call:
             with FakeServer():
                 use(self._function()(*args, **options))
         except Exception as error:
-            # A worker says this once it has accepted its arguments.
-            return None if "FakeServer has no workers" in str(error) else error, warnings
+            # A worker and a wait say these once they have accepted their arguments.
+            late = "FakeServer has no workers", "does not keep results"
+            return None if any(text in str(error) for text in late) else error, warnings
         finally:
             _runtime.log.removeHandler(handler)
         return None, warnings

@@ -220,7 +220,7 @@ def test_the_log_escapes_ids_and_names(queue, caplog):
 @pytest.mark.parametrize(("outage", "is_told"), [(60, False), (75, True)])
 def test_a_handler_continues_for_a_whole_minute_while_nsqd_is_down(listener_url, outage, is_told):
     transport = Queue("q", listener_url)._transport
-    leases = Leases(transport, "q", "worker", threading.Condition(), print)
+    leases = Leases(transport, "q", "worker", threading.Condition(), print, print)
     renewed_at = -transport.interval
     lease = Lease(
         {}, transport.nodes[0], renewed_at, renewed_at, failed_at=outage, node_down_at=outage

@@ -12,6 +12,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -39,6 +40,8 @@ var config struct {
 type testJob struct {
 	To, Error, Reject, Panic string
 	Crash, PostponeOnce      bool
+	Progress, Result         any
+	ResultBytes              int
 	HoldsQueue               bool
 	Ms, BlockMs              time.Duration
 	PostponeMs               *time.Duration
@@ -62,6 +65,9 @@ type command struct {
 	Replace            any
 	Jobs               []command
 	AtMs               int64
+	IDs                []string
+	WaitMs             time.Duration
+	Cancels            bool
 }
 
 func say(event, subject string, details object) {
@@ -71,9 +77,19 @@ func say(event, subject string, details object) {
 	fmt.Println(event, "go", subject, string(text))
 }
 
-func runJob(ctx context.Context, job *tsq.Job[testJob]) error {
+var runJob = tsq.Returning(func(ctx context.Context, job *tsq.Job[testJob]) (any, error) {
+	if job.Data.Result == nil {
+		job.Data.Result = strings.Repeat("x", job.Data.ResultBytes)
+	}
+	return job.Data.Result, doJob(ctx, job)
+})
+
+func doJob(ctx context.Context, job *tsq.Job[testJob]) error {
 	data := job.Data
 	say("begin", data.To, object{"id": job.ID, "key": job.Key, "name": job.Name, "attempts": job.Attempts})
+	if data.Progress != nil {
+		check(tsq.UpdateProgress(ctx, data.Progress))
+	}
 	time.Sleep(data.BlockMs * time.Millisecond)
 	if data.Crash {
 		check(syscall.Kill(os.Getpid(), syscall.SIGKILL))
@@ -111,7 +127,7 @@ func workUnlessStopped(ctx context.Context, data testJob) bool {
 			say("stopping", data.To, object{})
 			stopping = nil
 		case <-ctx.Done():
-			if cause := context.Cause(ctx); cause == tsq.ErrLeaseLost || cause == tsq.ErrShutdown {
+			if cause := context.Cause(ctx); cause == tsq.ErrLeaseLost || cause == tsq.ErrShutdown || cause == tsq.ErrCancelled {
 				say("lost", data.To, object{})
 			}
 			return false
@@ -199,6 +215,14 @@ func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c c
 		return tx, err
 	case "cancel":
 		return queue.Cancel(ctx, c.ID)
+	case "cancelRunning":
+		return queue.CancelRunning(ctx, c.ID)
+	case "result":
+		return waitFor(ctx, queue, c.ID, c.WaitMs*time.Millisecond)
+	case "results":
+		return waitForAll(ctx, queue, c.IDs)
+	case "watch":
+		return watch(ctx, queue, c)
 	case "promote":
 		return queue.Promote(ctx, c.ID)
 	case "retry":
@@ -277,6 +301,7 @@ func describe(job *tsq.FoundJob[any]) object {
 	return object{
 		"id": job.ID, "state": job.State, "completed": job.Completed, "data": job.Data, "name": job.Name, "key": job.Key,
 		"priority": job.Priority, "attempts": job.Attempts, "due": job.Due.UnixMilli(), "error": job.Error, "running": describe(job.Running),
+		"result": job.Result, "progress": job.Progress, "stopping": job.Stopping,
 	}
 }
 

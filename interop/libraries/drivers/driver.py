@@ -8,6 +8,7 @@ import ssl
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
@@ -47,6 +48,7 @@ queue: Any = (tsq.AsyncQueue if is_async else tsq.Queue)(
     topic,
     retry=config.get("retry"),
     order_by=config.get("orderBy"),
+    keep_results=config.get("keepResults"),
     settings=config.get("settings"),
     schedules=schedules if "schedules" in config else None,
     outbox_table=config.get("outboxTable", "tsq_outbox"),
@@ -66,6 +68,8 @@ def say(event: str, subject: str, **details: object) -> None:
 
 def begin(job: tsq.Job) -> None:
     say("begin", job.data["to"], id=job.id, key=job.key, name=job.name, attempts=job.attempts)
+    if "progress" in job.data:
+        job.update_progress(job.data["progress"])
     time.sleep(job.data.get("blockMs", 0) / 1000)
     if job.data.get("crash"):
         os.kill(os.getpid(), signal.SIGKILL)
@@ -82,7 +86,7 @@ def steps(job: tsq.Job) -> Iterator[float]:
         yield min(left, 0.02)
 
 
-def end(job: tsq.Job) -> None:
+def end(job: tsq.Job) -> object:
     say("end", job.data["to"])
     if "error" in job.data:
         raise ValueError(job.data["error"])
@@ -95,23 +99,24 @@ def end(job: tsq.Job) -> None:
             postponed.add(job.data["to"])
         response = tsq.HoldQueue if job.data.get("holdsQueue") else tsq.Postpone
         raise response(job.data["postponeMs"] / 1000)
+    return job.data.get("result", "x" * job.data.get("resultBytes", 0))
 
 
-def run_job(job: tsq.Job) -> None:
+def run_job(job: tsq.Job) -> object:
     begin(job)
     for pause in steps(job):
         if job.lease_lost:
             say("lost", job.data["to"])
-            return
+            return None
         try:
             time.sleep(pause)
         except BaseException:  # This is how a handler in a child process is stopped.
             say("lost", job.data["to"])
             raise
-    end(job)
+    return end(job)
 
 
-async def run_job_async(job: tsq.Job) -> None:
+async def run_job_async(job: tsq.Job) -> object:
     begin(job)
     try:
         for pause in steps(job):
@@ -119,7 +124,7 @@ async def run_job_async(job: tsq.Job) -> None:
     except asyncio.CancelledError:
         say("lost", job.data["to"])
         raise
-    end(job)
+    return end(job)
 
 
 def show(message: tsq.Message) -> None:
@@ -150,8 +155,60 @@ def describe_job(job: tsq.FoundJob | None) -> object:
     return vars(job) | times | {"running": describe_job(job.running)}
 
 
+def wait_for(id: str, seconds: float | None = None) -> object:
+    try:
+        return {"result": queue.result(id, timeout=seconds)}
+    except tsq.ResultError as error:
+        return {"reason": error.reason}
+
+
+async def wait_for_async(id: str, seconds: float | None = None) -> object:
+    try:
+        return {"result": await queue.result(id, timeout=seconds)}
+    except tsq.ResultError as error:
+        return {"reason": error.reason}
+
+
+def wait_for_all(ids: list[str]) -> object:
+    async def gather() -> object:
+        return await asyncio.gather(*map(wait_for_async, ids))
+
+    if is_async:
+        return asyncio.run(gather())
+    with ThreadPoolExecutor(len(ids)) as pool:
+        return list(pool.map(wait_for, ids))
+
+
+def watch(id: str, cancels: bool = False) -> object:
+    seen = []
+
+    async def watch_async() -> None:
+        async for job in queue.watch(id):
+            seen.append(describe_job(job))
+            if cancels and len(seen) == 1:
+                await queue.cancel(id, running=True)
+
+    if is_async:
+        asyncio.run(watch_async())
+        return seen
+    for job in queue.watch(id):
+        seen.append(describe_job(job))
+        if cancels and len(seen) == 1:
+            queue.cancel(id, running=True)
+    return seen
+
+
 def perform(call: str, **given: Any) -> object:
     given = with_times(given)
+    if call == "result":
+        seconds = given["waitMs"] / 1000 if "waitMs" in given else None
+        return result_of((wait_for_async if is_async else wait_for)(given["id"], seconds))
+    if call == "results":
+        return wait_for_all(**given)
+    if call == "watch":
+        return watch(**given)
+    if call == "cancelRunning":
+        return result_of(queue.cancel(**given, running=True))
     if call == "add":
         return describe(result_of(queue.add(**given)), given)
     if call == "addInTransaction":

@@ -10,7 +10,15 @@ from typing import TYPE_CHECKING
 
 from ._arguments.foreign import MODULE_ATTRIBUTES as _ADVICE
 from ._client import AsyncClient, Client
-from ._errors import HoldQueue, Postpone, RefusedError, Reject, TsqError, UnavailableError
+from ._errors import (
+    HoldQueue,
+    Postpone,
+    RefusedError,
+    Reject,
+    ResultError,
+    TsqError,
+    UnavailableError,
+)
 from ._found import FoundJob, JobCounts, JobPage, Outcome
 from ._models import Added, AddStatus, Job, JobState, Message, NewJob, Schedule
 from ._queue import AsyncQueue, Queue
@@ -34,6 +42,7 @@ __all__ = [
     "Queue",
     "RefusedError",
     "Reject",
+    "ResultError",
     "Schedule",
     "TsqError",
     "UnavailableError",

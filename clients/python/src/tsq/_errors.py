@@ -10,6 +10,7 @@ from ._arguments.durations import (
     signed_seconds_of,
     warn_if_timestamp,
 )
+from ._found import FoundJob
 from ._models import Duration
 from ._runtime import running_job
 
@@ -41,6 +42,27 @@ class RefusedError(TsqError):
 
 class UnavailableError(TsqError):
     """No node has confirmed the request in time. It may have taken effect."""
+
+
+@explained()
+class ResultError(TsqError):
+    """A job has no result, or none yet. Its `code` is `NO_RESULT`.
+
+    `reason` is `dead`, `cancelled`, `replaced`, `expired`, `dropped`, `not_found`,
+    `invalid_result`, `no_result`, `unknown` or `timeout`.
+    """
+
+    job: FoundJob | None = None
+    """The job as it has ended, without its data."""
+
+    def __init__(self, id: str, reason: str, detail: str) -> None:
+        super().__init__("NO_RESULT", detail)
+        self.args = (id, reason, detail)
+        self.ids = [id]
+        self.reason = reason
+
+    def __str__(self) -> str:
+        return f"job {self.id}: {self.detail}"
 
 
 @explained()

@@ -2,17 +2,20 @@
 
 import json
 from base64 import b64decode, b64encode
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, field
 from itertools import count
 
 from ._calls.effects import useless_key, uses_keys
+from ._calls.following import Updates
 from ._calls.hold import Hold
 from ._calls.operations import change, find
 from ._calls.outgoing import Outgoing
 from ._errors import RefusedError
+from ._fake_updates import FakeUpdates
 from ._found import FoundJob
 from ._http.waiting import Waiter
-from ._models import Added, AddStatus, JobState, Json
+from ._models import Added, AddStatus, JobState, Json, Notices
 
 _JOB_ID_SECONDS = 3600
 _MESSAGE_ID_SECONDS = 300
@@ -40,6 +43,9 @@ class Entry:
     """The job that had its id before."""
     has_held: bool = False
     """Whether its last run has held the queue, so that it runs first afterwards."""
+    notices: Notices = field(default_factory=Notices)
+    """Those of its latest run."""
+    on_cancelled: Callable[[], object] | None = None
 
     @property
     def awaited_run(self) -> "Entry | None":
@@ -48,8 +54,9 @@ class Entry:
             earlier = earlier.earlier
         return earlier if earlier is not None and earlier.state == "running" else None
 
-    def received(self) -> Json:
+    def received(self, keeps_result: bool = False) -> Json:
         return {
+            "keeps_result": keeps_result,
             "id": self.job.id,
             "published_ms": round(self.added * 1000),
             "key": self.job.key,
@@ -77,6 +84,15 @@ class FakeTopic:
     @property
     def is_held(self) -> bool:
         return self._held_until > self._clock.now
+
+    @property
+    def keeps_results(self) -> bool:
+        return self._settings.get("keep_results") in (True, "yes", "true")
+
+    def end_cancelled(self, entry: Entry) -> None:
+        entry.state = "cancelled"
+        if self._by_id.get(entry.job.id) is entry:
+            del self._by_id[entry.job.id]
 
     def hold_for(self, seconds: float) -> None:
         self._held_until = max(self._held_until, self._clock.now + seconds)
@@ -126,6 +142,16 @@ class FakeTopic:
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
         return await find(self, waiter, id)
 
+    def follow(self, id: str, kind: str, transaction: object) -> Updates:
+        entry = self._by_id.get(id)
+        if entry is None and self._keeps_records():
+            entry = next((one for one in reversed(self._entries) if one.job.id == id), None)
+
+        def view() -> Json | None:
+            return entry and {k: v for k, v in self._view(entry).items() if k != "body_base64"}
+
+        return FakeUpdates(view, kind == "result", self.keeps_results)
+
     async def cancel_in(self, waiter: Waiter, transaction: object, id: str) -> None:
         await change(self, waiter, "cancel", id)
 
@@ -161,7 +187,12 @@ class FakeTopic:
                 if (run := entry.awaited_run) is None:
                     return "cancelled"
                 self._by_id[id] = run
-                return "running"
+                return self._change(call, run) or "running"
+            case "cancel", "running" if call.get("running"):
+                entry.notices.is_cancelled = entry.notices.is_lost = True
+                if entry.on_cancelled is not None:
+                    entry.on_cancelled()
+                return "stopping"
             case "replace", "waiting" | "delayed":
                 self._update(call, entry)
                 return "replaced"
@@ -195,7 +226,12 @@ class FakeTopic:
         )
 
     def _keeps_records(self) -> bool:
-        return self._settings.get("keep_finished") not in (None, 0, "0", "off")
+        return self.keeps_results or self._settings.get("keep_finished") not in (
+            None,
+            0,
+            "0",
+            "off",
+        )
 
     def _state_of(self, entry: Entry) -> JobState:
         if entry.state == "waiting" and (entry.due > self._clock.now or entry.awaited_run):
@@ -225,6 +261,11 @@ class FakeTopic:
             "body_base64": b64encode(job.body).decode(),
             "headers_json": json.dumps(job.headers | {"##id": job.id}),
         }
+        if state == "running":
+            fields["progress_json"] = entry.notices.progress
+            fields["stopping"] = entry.notices.is_cancelled or None
+        elif state == "finished":
+            fields |= entry.notices.result or {}
         return {name: value for name, value in fields.items() if value is not None}
 
     def _counts(self) -> Json:

@@ -12,7 +12,9 @@ from ._models import JobState, Json
 
 ListedState = Literal["pending", "waiting", "delayed", "running", "dead", "finished"]
 
-_CHANGES = frozenset(["promoted", "updated", "retried", "added", "dropped"])
+_CHANGES = frozenset(
+    ["promoted", "updated", "retried", "added", "dropped", "cancelled", "stopping"]
+)
 
 
 class Outcome(str):
@@ -57,6 +59,14 @@ class FoundJob:
     worker: str | None = None
     running: "FoundJob | None" = None
     """The earlier job with this id, if this one replaces it and waits for the end of its run."""
+    result: Any = None
+    """What its handler has returned, if the queue keeps results."""
+    result_error: str | None = None
+    """Why that could not be stored."""
+    progress: Any = None
+    """What the current run has last reported."""
+    stopping: bool = False
+    """Whether it is cancelled, but its run has not ended yet."""
 
 
 @explained({})
@@ -114,6 +124,10 @@ def read_found(job: Json) -> FoundJob:
         finished=time_of(field("finished")),
         worker=field("worker"),
         running=read_found(job["running"]) if "running" in job else None,
+        result=json.loads(text) if (text := field("result_json")) else None,
+        result_error=field("result_error"),
+        progress=json.loads(text) if (text := field("progress_json")) else None,
+        stopping=field("stopping", False),
     )
     return found
 

@@ -1,18 +1,21 @@
-"""The methods of `Queue` and `AsyncQueue` that change, count and list existing jobs."""
+"""The methods of `Queue` and `AsyncQueue` that change, follow, count and list existing jobs."""
 
+from collections.abc import AsyncGenerator, Generator
 from datetime import datetime
 from types import EllipsisType
-from typing import TYPE_CHECKING, Generic
+from typing import TYPE_CHECKING, Any, Generic
 
 from ._arguments.calls import explained
 from ._arguments.durations import run_time_of
 from ._arguments.values import id_of
 from ._calls import fake, operations
 from ._calls.data import encode_data
+from ._calls.following import Changes, result_of
 from ._calls.hold import Hold
 from ._calls.jobs import Jobs
 from ._calls.queue_channel import QueueChannel
-from ._found import JobCounts, JobPage, ListedState, Outcome
+from ._found import FoundJob, JobCounts, JobPage, ListedState, Outcome
+from ._http.transport import timeout_of
 from ._http.waiting import AsyncWaiter, Waiter, run_blocking
 from ._models import Data, Duration, Encoder, Json, Retry
 from ._runtime import warn_once
@@ -26,6 +29,16 @@ class _Methods:
 
         @property
         def _jobs(self) -> Jobs | fake.Topic: ...
+
+    async def _result(
+        self, waiter: Waiter, id: str, timeout: Duration | None, transaction: object
+    ) -> Any:
+        id, seconds = id_of(id), timeout_of(timeout)
+        return await result_of(self._jobs.follow(id, "result", transaction), waiter, id, seconds)
+
+    def _changes(self, id: str, transaction: object) -> Changes:
+        id = id_of(id)
+        return Changes(self._jobs.follow(id, "changes", transaction), id)
 
     async def _update(self, waiter: Waiter, id: str, data: object, options: Json) -> Outcome:
         body = None if data is ... else encode_data(data, "data", self._encoder)
@@ -46,6 +59,32 @@ class _Methods:
 
 @explained()
 class JobMethods(_Methods, Generic[Data]):
+    def result(
+        self, id: str, *, timeout: Duration | None = None, transaction: object = None
+    ) -> Any:
+        """Wait for a job, through its retries, and return what its handler has returned.
+
+        The queue needs `keep_results`. All waits of a process share one request.
+
+        Args:
+            timeout: How long to wait; without a limit by default. The job goes on afterwards.
+            transaction: For a job that may still be in the outbox: a connection, as `add` takes
+                it, whose own transaction has committed.
+
+        Raises:
+            ResultError: The job has no result, or none in time. Its `reason` says why.
+            UnavailableError: No node could answer within the queue's `timeout`.
+        """
+        return run_blocking(self._result(Waiter(), id, timeout, transaction))
+
+    def watch(self, id: str, *, transaction: object = None) -> Generator[FoundJob, None, None]:
+        """Yield a job without its data, now and after each change, until it has ended.
+
+        A loop that is slower than the job gets the latest change, and always the last one. It
+        raises `ResultError` if there is no such job. `transaction` is as for `result`.
+        """
+        return _each_of(self._changes(id, transaction))
+
     def update(
         self,
         id: str,
@@ -144,6 +183,16 @@ class JobMethods(_Methods, Generic[Data]):
 
 @explained()
 class AsyncJobMethods(_Methods, Generic[Data]):
+    async def result(
+        self, id: str, *, timeout: Duration | None = None, transaction: object = None
+    ) -> Any:
+        """Wait for what a job's handler returns. See `Queue.result`."""
+        return await self._result(AsyncWaiter(), id, timeout, transaction)
+
+    def watch(self, id: str, *, transaction: object = None) -> AsyncGenerator[FoundJob, None]:
+        """Yield a job's changes, for `async for`. See `Queue.watch`."""
+        return _each_of_async(self._changes(id, transaction))
+
     async def update(
         self,
         id: str,
@@ -211,6 +260,22 @@ class AsyncJobMethods(_Methods, Generic[Data]):
         """List a page of jobs. See `Queue.list`."""
         waiter = AsyncWaiter()
         return await operations.list_jobs(self._jobs, waiter, state, where, name, limit, after)
+
+
+def _each_of(changes: Changes) -> Generator[FoundJob, None, None]:
+    try:
+        while (job := run_blocking(changes.next(Waiter()))) is not None:
+            yield job
+    finally:
+        changes.close()
+
+
+async def _each_of_async(changes: Changes) -> AsyncGenerator[FoundJob, None]:
+    try:
+        while (job := await changes.next(AsyncWaiter())) is not None:
+            yield job
+    finally:
+        changes.close()
 
 
 def _options_of(

@@ -2,7 +2,7 @@
 
 import json
 from base64 import b64decode
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime, timedelta, tzinfo
 from functools import cached_property
@@ -13,6 +13,9 @@ from ._arguments.assignments import warn_of_assignment
 from ._arguments.calls import explained
 from ._arguments.durations import format_duration as format_duration
 from ._arguments.durations import seconds_of as seconds_of
+from ._reports import Encoder as Encoder
+from ._reports import encode_json as encode_json
+from ._reports import report_text, result_fields
 
 # The default keeps a plain `Job` or `Queue` valid. Only type checkers need to know of it.
 if TYPE_CHECKING:
@@ -43,13 +46,12 @@ JobState = Literal[
 AddStatus = Literal["added", "duplicate", "replaced", "running", "outbox"]
 Setting = Retry | datetime | dict[str, int] | None
 Settings = Mapping[str, Setting]
-Encoder = type[json.JSONEncoder]
 Json = dict[str, Any]
 
 
 @dataclass(slots=True)
 class Notices:
-    """What a worker has told a running handler."""
+    """What a worker and a running handler have told each other."""
 
     is_stopping: bool = False
     is_lost: bool = False
@@ -57,6 +59,20 @@ class Notices:
     """Whether the handler is about to be abandoned, which kills a child process."""
     has_seen_loss: bool = False
     """A handler that has not seen it cannot have stopped halfway, so its result still counts."""
+    is_cancelled: bool = False
+    """Whether `is_lost` is due to a cancellation, after which the job does not run again."""
+    is_last_attempt: bool = False
+    keeps_result: bool = False
+    encoder: Encoder | None = None
+    result: dict[str, str] | None = None
+    """The fields for its finish."""
+    progress: str | None = None
+    on_progress: Callable[[], object] | None = None
+
+    def keep(self, value: object) -> None:
+        """Take what the handler has returned. The first value counts."""
+        if self.keeps_result and self.result is None:
+            self.result = result_fields(value, self.encoder)
 
 
 class _LeaseLost:
@@ -103,7 +119,7 @@ class Delivery:
     published_ms: int | None = field(default=None, compare=False)
     """When nsqd has stored it, in Unix milliseconds."""
     lease_lost: _LeaseLost = field(default=_LeaseLost(), repr=False, compare=False)
-    """Becomes true when another worker may get it. Return or raise then: it will run again."""
+    """Becomes true when another worker may get it, or it is cancelled. Return or raise then."""
 
     if not TYPE_CHECKING:
 
@@ -169,6 +185,26 @@ class Job(Delivery, Generic[Data]):
 
     data: Data
     name: str | None = None
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether a caller has cancelled the job while it runs. Return or raise then."""
+        return self._notices.is_cancelled and self.lease_lost
+
+    @property
+    def is_last_attempt(self) -> bool:
+        """Whether the job becomes a dead letter if this attempt fails."""
+        return self._notices.is_last_attempt
+
+    def update_progress(self, progress: object) -> None:
+        """Show a JSON value of up to 4 KiB to `find` and `watch`.
+
+        It does not wait, so a coroutine calls it without `await`, and so may a tight loop.
+        """
+        notices = self._notices
+        notices.progress = report_text("progress", progress, notices.encoder)
+        if notices.on_progress is not None:
+            notices.on_progress()
 
     if not TYPE_CHECKING:
         __iter__ = None  # Otherwise the next method would make it iterable.
@@ -239,15 +275,6 @@ def new_added(id: str, status: AddStatus) -> Added:
     added = object.__new__(Added)
     vars(added).update(id=id, duplicate=status == "duplicate", status=status)
     return added
-
-
-# Other languages cannot read NaN.
-_JSON_OPTIONS: Json = {"allow_nan": False, "ensure_ascii": False, "separators": (",", ":")}
-_PLAIN_ENCODER = json.JSONEncoder(**_JSON_OPTIONS)
-
-
-def encode_json(value: object, encoder: Encoder | None = None) -> str:
-    return (_PLAIN_ENCODER if encoder is None else encoder(**_JSON_OPTIONS)).encode(value)
 
 
 def read_message(received: Json) -> Message:

@@ -23,7 +23,7 @@ from ._calls.jobs import Jobs
 from ._calls.outbox import DEFAULT_TABLE, Outbox
 from ._calls.outgoing import outgoing
 from ._calls.queue_channel import QueueChannel
-from ._found import FoundJob
+from ._found import FoundJob, Outcome
 from ._http.address import DEFAULT_URL
 from ._http.closing import AsyncClosing, Closing
 from ._http.node import Tls
@@ -48,7 +48,7 @@ from ._worker.mistakes import check_not_decorating, may_read_name
 from ._worker.session import Session
 from ._worker.signals import Stop
 
-_Cancelled = bool | Literal["outbox"]
+_Cancelled = bool | Literal["outbox"] | Outcome
 _MAX_VERSION = 2**53 - 1
 _init_job = inspect.unwrap(NewJob.__init__)
 """`add` knows its arguments, and saves the cost of explaining a wrong call."""
@@ -71,6 +71,7 @@ class _BaseQueue:
         attempts: int | None = None,
         retry: Retry | None = None,
         order_by: str | None = None,
+        keep_results: bool | None = None,
         settings: Settings | None = None,
         schedules: Mapping[str, Schedule] | None = None,
         version: int = 0,
@@ -88,6 +89,8 @@ class _BaseQueue:
             attempts: How many times a job runs before it becomes a dead letter; 5 by default.
             retry: The first and the longest delay before a retry; `10s..1h` by default.
             order_by: With `key`, jobs with the same key run one at a time and in order.
+            keep_results: Store what each handler returns, for `result`. It is kept for a day, or
+                for as long as the setting `keep_finished` says.
             settings: Other settings of the topic and the channel, such as `max_run_time`,
                 `durability`, or `rate`, which is the most jobs that start in a period, in the whole
                 queue. A duration is a `timedelta`, a number of seconds, or text such as `"1h"`.
@@ -104,12 +107,20 @@ class _BaseQueue:
         )
         if order_by:
             check_text(order_by, "order_by", "key")
+        if not isinstance(keep_results, bool | None):
+            advice = 'for how long, give settings={"keep_finished": "7d"}'
+            raise TypeError(f"keep_results must be True or False; {advice}")
         version = integer_of(version or 0, "version", 0, _MAX_VERSION)
         attempts = None if attempts is None else attempts_of(attempts)
         declared = settings_of(settings)
         if not declared.keys() & {"max_attempts", "max-attempts"}:
             attempts = attempts_meant_by(retry, attempts)
-        for setting, value in ("max_attempts", attempts), ("retry", retry), ("order_by", order_by):
+        for setting, value in (
+            ("max_attempts", attempts),
+            ("retry", retry),
+            ("order_by", order_by),
+            ("keep_results", keep_results),
+        ):
             if value is not None and declared.setdefault(setting, value) != value:
                 raise ValueError(f"{setting} is given both as an argument and in settings")
         own = {setting.replace("-", "_"): value for setting, value in declared.items()}
@@ -181,8 +192,16 @@ class _BaseQueue:
         job = running_job.get()
         return job is not None and (job.topic, job.id) == (self.name, id)
 
-    async def _cancel(self, waiter: Waiter, id: str, transaction: object) -> _Cancelled:
+    async def _cancel(
+        self, waiter: Waiter, id: str, running: bool, transaction: object
+    ) -> _Cancelled:
         id = id_of(id)
+        if not isinstance(running, bool):
+            raise TypeError(f"running must be True or False, not {describe(running)}")
+        if running and transaction is not None:
+            raise ValueError("running=True takes no transaction, since the outbox stops no job")
+        if running:
+            return await operations.change(self._jobs, waiter, "cancel", id, running=True)
         if transaction is None:
             is_cancelled = await operations.change(self._jobs, waiter, "cancel", id) == "cancelled"
             if not is_cancelled:
@@ -216,7 +235,7 @@ class _BaseQueue:
         if self._has_only_call_timeout:
             advice = 'to limit how long they run, give settings={"max_run_time": "10m"}'
             warn_once(f"a queue's timeout limits its calls to nsqd, not its jobs; {advice}")
-        return Handlers(self.name, read_job, handler, around)
+        return Handlers(self.name, read_job, handler, around, encoder=self._encoder)
 
 
 @explained()
@@ -322,18 +341,23 @@ class Queue(_BaseQueue, Closing, JobMethods[Data]):
     @overload
     def cancel(self, id: str) -> bool: ...
     @overload
-    def cancel(self, id: str, *, transaction: object) -> _Cancelled: ...
-    def cancel(self, id: str, *, transaction: object = None) -> _Cancelled:
+    def cancel(
+        self, id: str, *, running: bool = False, transaction: object = None
+    ) -> _Cancelled: ...
+    def cancel(self, id: str, *, running: bool = False, transaction: object = None) -> _Cancelled:
         """Remove a waiting or delayed job. Returns False if there is none; `find` tells why.
 
         If the job waits for the run of one that it has replaced, it is removed, but the result is
         False, because that run goes on.
 
+        With `running`, a job that has started is stopped too, and is never retried. The result is
+        then `"cancelled"` or `"stopping"`, or else the job's state, which is false.
+
         With a `transaction`, the cancellation is written to the outbox, where it also meets a job
         that the relay has not published yet. The result is then `"outbox"`, since the job may
         start before the relay applies it.
         """
-        return run_blocking(self._cancel(Waiter(), id, transaction))
+        return run_blocking(self._cancel(Waiter(), id, running, transaction))
 
     def work(
         self,
@@ -350,8 +374,9 @@ class Queue(_BaseQueue, Closing, JobMethods[Data]):
         """Block and run jobs until SIGTERM or SIGINT, and return when the running ones have ended.
 
         A job is finished when its handler returns, and retried if that raises an exception other
-        than `Reject`, `Postpone` and `HoldQueue`. If its lease is lost, `job.lease_lost` becomes
-        true and a coroutine is cancelled.
+        than `Reject`, `Postpone` and `HoldQueue`. If its lease is lost or it is cancelled,
+        `job.lease_lost` becomes true and a coroutine is cancelled. With `keep_results`, what the
+        handler returns is the job's result.
 
         Args:
             handler: A function, which runs on a thread, or a coroutine function. With a dict of
@@ -443,10 +468,14 @@ class AsyncQueue(_BaseQueue, AsyncClosing, AsyncJobMethods[Data]):
     @overload
     async def cancel(self, id: str) -> bool: ...
     @overload
-    async def cancel(self, id: str, *, transaction: object) -> _Cancelled: ...
-    async def cancel(self, id: str, *, transaction: object = None) -> _Cancelled:
+    async def cancel(
+        self, id: str, *, running: bool = False, transaction: object = None
+    ) -> _Cancelled: ...
+    async def cancel(
+        self, id: str, *, running: bool = False, transaction: object = None
+    ) -> _Cancelled:
         """Remove a waiting or delayed job. See `Queue.cancel`."""
-        return await self._cancel(AsyncWaiter(), id, transaction)
+        return await self._cancel(AsyncWaiter(), id, running, transaction)
 
     async def work(
         self,

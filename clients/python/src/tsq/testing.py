@@ -17,7 +17,7 @@ from ._calls import fake
 from ._errors import HoldQueue, Postpone, Reject
 from ._fake_topic import Clock, Entry, FakeTopic
 from ._http.waiting import is_on_event_loop
-from ._models import Duration, Job, Message, Notices, read_job, read_message, seconds_of
+from ._models import Duration, Job, Json, Message, Notices, read_job, read_message, seconds_of
 from ._runtime import warn_once
 from ._worker.handlers import Around, Handler, Handlers, Remainder, unwrap
 
@@ -33,7 +33,7 @@ class FakeServer:
     It knows ids, delays, priorities and every method of a queue but `work`. It has no schedules,
     automatic retries or limits on run time, and a job with a `transaction` is added at once. Of the
     declared settings it reads only whether a job may have a key, whether `dedupe_by` is off, and
-    whether `keep_finished` is set.
+    whether `keep_finished` or `keep_results` is set.
     """
 
     def __init__(self) -> None:
@@ -79,12 +79,12 @@ class FakeServer:
         """
         handlers = Handlers(queue, read_job, handler, around)
         for entry in self._due(queue):
-            with self._running(queue, entry):
+            with self._running(queue, entry) as received:
                 context = handlers.new_context()
-                if remainder := context.run(handlers.call, entry.received(), Notices()):
+                if remainder := context.run(handlers.call, received, entry.notices):
                     if is_on_event_loop():
                         raise RuntimeError("inside an event loop, write: await server.run_async(…)")
-                    context.run(asyncio.run, _complete(remainder))
+                    context.run(asyncio.run, _complete(remainder, entry))
 
     async def run_async(
         self, queue: str, handler: Handler[Job], *, around: Around[Job] | None = None
@@ -92,10 +92,10 @@ class FakeServer:
         """Like `run`, with coroutines on the caller's event loop."""
         handlers = Handlers(queue, read_job, handler, around)
         for entry in self._due(queue):
-            with self._running(queue, entry):
+            with self._running(queue, entry) as received:
                 context = handlers.new_context()
-                if remainder := context.run(handlers.call, entry.received(), Notices()):
-                    await context.run(asyncio.create_task, _complete(remainder))
+                if remainder := context.run(handlers.call, received, entry.notices):
+                    await context.run(asyncio.create_task, _complete(remainder, entry))
 
     def _topic(self, name: str) -> FakeTopic:
         return self._topics.setdefault(name, FakeTopic(self._clock, name))
@@ -115,24 +115,33 @@ class FakeServer:
         raise RuntimeError(f"{queue} still has jobs that are due, after {_MAX_RUNS} runs")
 
     @contextmanager
-    def _running(self, queue: str, entry: Entry) -> Iterator[None]:
+    def _running(self, queue: str, entry: Entry) -> Iterator[Json]:
+        topic, entry.notices = self._topic(queue), Notices()
         entry.state, entry.has_held = "running", False
         entry.attempts += 1
         try:
-            yield
+            yield entry.received(topic.keeps_results)
         except BaseException as raised:
+            if entry.notices.is_cancelled:
+                topic.end_cancelled(entry)
+                if isinstance(unwrap(raised), asyncio.CancelledError | Postpone | Reject):
+                    return
+                raise
             if isinstance(error := unwrap(raised), Postpone):
                 entry.state, entry.due = "waiting", self._clock.now + error.seconds
                 entry.attempts -= 1
                 if isinstance(error, HoldQueue):
                     entry.has_held = True
-                    self._topic(queue).hold_for(error.seconds)
+                    topic.hold_for(error.seconds)
                 return
             entry.error = f"{type(error).__name__}: {error}"
             entry.state = "dead" if isinstance(error, Reject) else "waiting"
             if entry.state == "waiting":
                 raise
         else:
+            if entry.notices.has_seen_loss:
+                topic.end_cancelled(entry)
+                return
             entry.state = "finished"
         entry.ended = self._clock.now
 
@@ -160,5 +169,15 @@ def _rank(entry: Entry) -> tuple[int, bool, float]:
     return int(entry.job.headers.get("##priority", 0)), not entry.has_held, entry.due
 
 
-async def _complete(remainder: Remainder) -> None:
-    await remainder()
+async def _complete(remainder: Remainder, entry: Entry) -> None:
+    loop, task = asyncio.get_running_loop(), asyncio.current_task()
+
+    def cancel() -> None:
+        if task is not None and not entry.notices.has_seen_loss and task.cancel():
+            entry.notices.has_seen_loss = True
+
+    entry.on_cancelled = lambda: loop.call_soon_threadsafe(cancel)
+    try:
+        await remainder()
+    finally:
+        entry.on_cancelled = None

@@ -113,6 +113,12 @@ _OPTIONS = [
         "a subclass of json.JSONEncoder",
         _CONNECTION,
     ),
+    _Option(
+        "keep_results",
+        "backend result_backend ignore_result store_results keep_result",
+        "True to store what handlers return, for result(id)",
+        "Queue()",
+    ),
     _Option("order_by", "ordered fifo", 'such as "key"', "Queue()"),
     _Option(
         "schedules",
@@ -161,7 +167,8 @@ _OPTIONS = [
     ),
 ]
 
-_NO_RESULTS = "tsq stores no results, so let the handler save its own"
+_RESULTS = "give Queue() keep_results=True, return the value, and wait for it with result(id)"
+_PROGRESS = "write job.update_progress(value)"
 _NO_CHAINS = "tsq has no chains, so add the next job in the handler"
 _FAILING = "raise an exception to retry a job, or Reject to make it a dead letter"
 _DECLARING = "declare(topic, channel) creates both, and each channel gets a copy of every message"
@@ -184,7 +191,7 @@ _OTHER_OPTIONS = _by_name(
         "partitions": _setting("partitions", "6"),
         "keep_finished remove_on_complete result_ttl": _setting("keep_finished", '"7d"'),
         "keep_dead_for remove_on_fail failure_ttl": _setting("keep_dead_for", '"7d"'),
-        "backend result_backend ignore_result store_results keep_result": _NO_RESULTS,
+        "terminate force": "to stop a job that has started, write cancel(id, running=True)",
         "depends_on link link_error parent chain": _NO_CHAINS,
         "queue queue_name": "a job goes to the Queue on which add() is called",
         "exchange routing_key exchange_type": "a message goes to a topic, and to all its channels",
@@ -217,7 +224,8 @@ QUEUE_ATTRIBUTES = _by_name(
         " to Queue()",
         "schedules beat_schedule add_periodic_task add_schedule remove_schedule": "give Queue() all"
         " its schedules=, and those that are missing there are deleted",
-        "join wait": "work() blocks until its worker stops, and find(id) tells a job's state",
+        "join wait": "work() blocks until its worker stops, and result(id) waits for a job",
+        "get_result wait_until_finished AsyncResult async_result": "write result(id)",
         "on": "a queue has no events; work() takes around=, and failures go to the logger tsq",
         "stop shutdown": "give work() an event as stop=, and set that",
         "connect ready wait_until_ready": "it connects by itself, or at once with declare()",
@@ -254,7 +262,8 @@ _DELIVERY = {
     "touch extend extend_lock heartbeat": "the worker renews its lease by itself",
     "attempts_made retries job_try tries redelivered": "use attempts, which counts from 1",
     "job_id task_id message_id delivery_tag": "use id",
-    "progress update_progress update_state result": _NO_RESULTS,
+    "progress set_progress update_state": _PROGRESS + ", in a queue's handler",
+    "result": _RESULTS,
     "meta properties": "use headers",
 }
 JOB_ATTRIBUTES = _by_name(_DELIVERY | {"args kwargs payload body json value get": "use data"})
@@ -265,7 +274,8 @@ DELIVERY_ASSIGNMENTS = _by_name(
         "delay countdown eta run_at retry_in": "raise Postpone(seconds)",
         "attempts retry retries retries_left max_retries max_attempts": "give attempts= and"
         " retry= to Queue() or add(), or raise Reject to end the attempts",
-        "progress result return_value meta": _NO_RESULTS,
+        "progress meta": _PROGRESS,
+        "result return_value": _RESULTS,
     }
 )
 _ASSIGNED = _by_name(
@@ -283,7 +293,8 @@ _ASSIGNED = _by_name(
 )
 RESULT_ATTRIBUTES = _by_name(
     {
-        "get result wait return_value returnvalue wait_until_finished": _NO_RESULTS,
+        "get result wait return_value returnvalue wait_until_finished": "call the queue's"
+        " result(id), which needs keep_results=True",
         "status state ready get_status get_state successful is_finished refresh": "the queue's"
         " find(id) returns the current state and completed",
         "revoke cancel remove abort delete": "call the queue's cancel(id)",

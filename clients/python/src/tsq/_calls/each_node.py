@@ -46,6 +46,10 @@ class EachNode:
         del call["id"]
         return await self._ask(call | {"message_id": found["job"]["message_id"]}, node)
 
+    async def locate(self, find: Json) -> Node:
+        """The node that has a job, or any if none has."""
+        return (await self._search(find | {"each_node": True}))[1]
+
     async def _search(self, call: Json) -> tuple[Json, Node]:
         answers: list[tuple[Json, Node]] = []
         failure = None

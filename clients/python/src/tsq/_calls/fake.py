@@ -12,6 +12,7 @@ from typing import Any, Protocol
 from .._found import FoundJob
 from .._http.waiting import Waiter
 from .._models import Added, Json
+from .following import Updates
 from .hold import Hold
 from .outgoing import Outgoing
 
@@ -34,6 +35,8 @@ class Topic(Protocol):
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None: ...
 
     async def answer(self, waiter: Waiter, call: Json, needs: frozenset[str] = ...) -> Json: ...
+
+    def follow(self, id: str, kind: str, transaction: object) -> Updates: ...
 
     async def set_paused(self, waiter: Waiter, is_paused: bool) -> None: ...
 

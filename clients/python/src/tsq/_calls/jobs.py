@@ -8,10 +8,13 @@ from .._found import FoundJob
 from .._http.node import Node
 from .._http.shared_calls import send_call
 from .._http.waiting import AsyncWaiter, Waiter
+from .._http.watcher import Watcher
 from .._models import Added, Json
+from .._runtime import PerProcess
 from . import operations
 from .each_node import EachNode
 from .effects import warn_of_missing_key
+from .following import NodeUpdates, Updates
 from .hold import Hold, set_hold
 from .outbox import Outbox
 from .outgoing import Outgoing, settings_for
@@ -32,6 +35,7 @@ class Jobs:
         self._target = {"topic": channel.topic, "declared": "true", "existing": channel.name}
         self._has_checked_key = False
         self._shared_adds = SharedAdds(partial(_send_batch, self._target))
+        self._watchers: PerProcess[dict[Node, Watcher]] = PerProcess(dict)
 
     async def declare(self, waiter: Waiter) -> None:
         await self._channel.declare_now(waiter)
@@ -148,15 +152,36 @@ class Jobs:
 
     async def answer(self, waiter: Waiter, call: Json, needs: Needs = frozenset()) -> Json:
         """Implements `operations.Server`."""
-
-        async def ask(call: Json, node: Node | None) -> Json:
-            return await self._channel.call(waiter, partial(send_call, call), node, needs)
-
         call = call | self._channel.names
-        nodes = [node for node in await self._transport.scopes(waiter) if node is not None]
-        if not nodes:
-            return await ask(call, None)
-        return await EachNode(nodes, ask, waiter, self._transport.request_timeout).answer(call)
+        if (each := await self._each_node(waiter, needs)) is None:
+            return await self._ask(waiter, needs, call, None)
+        return await each.answer(call)
+
+    async def _ask(self, waiter: Waiter, needs: Needs, call: Json, node: Node | None) -> Json:
+        return await self._channel.call(waiter, partial(send_call, call), node, needs)
+
+    async def _each_node(self, waiter: Waiter, needs: Needs) -> EachNode | None:
+        """None if any node can answer for all."""
+        if not (nodes := [one for one in await self._transport.scopes(waiter) if one is not None]):
+            return None
+        ask = partial(self._ask, waiter, needs)
+        return EachNode(nodes, ask, waiter, self._transport.request_timeout)
+
+    def follow(self, id: str, kind: str, transaction: object) -> Updates:
+        in_outbox = None if transaction is None else partial(self.outbox.has_job, id, transaction)
+        return NodeUpdates(self, self._channel, {"id": id, "for": kind}, in_outbox)
+
+    async def locate(self, waiter: Waiter, id: str) -> tuple[Node, bool]:
+        """Where to watch a job, and whether that node answers only for itself."""
+        if (each := await self._each_node(waiter, frozenset())) is None:
+            return await self._channel.call(waiter, _chosen_node), False
+        return await each.locate({"op": "find", "id": id, **self._channel.names}), True
+
+    def watcher_at(self, node: Node, waiter: Waiter) -> Watcher:
+        """Keeping the latest one saves the next wait a request."""
+        watcher = Watcher.at(node, waiter, self._transport.request_timeout)
+        self._watchers.get()[node] = watcher
+        return watcher
 
     async def set_paused(self, waiter: Waiter, is_paused: bool) -> None:
         path = "/channel/pause" if is_paused else "/channel/unpause"
@@ -168,6 +193,10 @@ class Jobs:
 
     async def set_hold(self, waiter: Waiter, hold: Hold | None) -> None:
         await set_hold(self._channel, waiter, hold)
+
+
+async def _chosen_node(node: Node, _: Waiter) -> Node:
+    return node
 
 
 async def _send_batch(target: Json, node: Node, waiter: Waiter, jobs: list[Outgoing]) -> list[bool]:

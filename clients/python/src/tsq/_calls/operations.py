@@ -51,9 +51,12 @@ async def find(server: Server, waiter: Waiter, id: str) -> FoundJob | None:
     return read_found(reply["job"]) if "job" in reply else None
 
 
-async def change(server: Server, waiter: Waiter, operation: str, id: object) -> Outcome:
+async def change(
+    server: Server, waiter: Waiter, operation: str, id: object, **options: object
+) -> Outcome:
     """Cancel, promote, retry, rerun or drop a job."""
-    reply = await server.answer(waiter, {"op": operation, "id": id_of(id), "token": new_token()})
+    call = {"op": operation, "id": id_of(id), "token": new_token(), **options}
+    reply = await server.answer(waiter, call)
     return Outcome(reply["result"])
 
 

@@ -39,6 +39,9 @@ _SELECT = """SELECT CAST(coalesce(json_agg(json_build_object('key', key, 'body',
 FROM {table}, CAST(CAST({parameter} AS text) AS json) AS job
 WHERE topic = job ->> 'topic' AND id = job ->> 'id'"""
 
+_HAS_WRITTEN = """SELECT txid_current_if_assigned() IS NOT NULL AS found
+WHERE CAST({parameter} AS text) IS NOT NULL"""
+
 
 class Outbox:
     def __init__(self, topic: str, table: str) -> None:
@@ -82,6 +85,16 @@ class Outbox:
                 found = _job_of(id, row, headers)
         return found
 
+    async def has_job(self, id: str, transaction: object, waiter: Waiter) -> bool:
+        """For a caller that waits until the relay has taken the job."""
+        if (row := await self.find(waiter, transaction, id)) is None or row.state != "outbox":
+            return False
+        result = await self._execute(waiter, transaction, _HAS_WRITTEN, "")
+        if result["found"] if isinstance(result, dict) else result[0]:
+            problem = "the relay cannot publish a job before its transaction has committed"
+            raise RuntimeError(f"{problem}; commit before you wait for job {id!r}")
+        return True
+
     def _rows(self, job: Outgoing) -> Iterator[Json]:
         _check_texts(job.id, job.key, *job.headers, *job.headers.values())
         if (size := len(job.body)) > _DEFAULT_MAX_BODY_BYTES:
@@ -99,7 +112,7 @@ class Outbox:
         yield row | {"headers": headers, "delay": job.delay or None}
 
     async def _execute(self, waiter: Waiter, transaction: Any, statement: str, value: str) -> Any:
-        """Run a statement with one parameter. Returns the row of `_SELECT`."""
+        """Run a statement with one parameter. Returns the row of a query."""
         if not hasattr(transaction, "execute") and hasattr(transaction, "cursor"):
             with closing(transaction.cursor()) as cursor:
                 return await self._execute(waiter, cursor, statement, value)
@@ -125,7 +138,7 @@ class Outbox:
         else:
             sent = transaction.execute(text("%s"), [value])
         result = await _completed(waiter, sent)
-        if statement is not _SELECT:
+        if statement is _INSERT:
             return None
         # A cursor of psycopg 2 returns nothing, and has the rows itself.
         return await _completed(waiter, (transaction if result is None else result).fetchone())

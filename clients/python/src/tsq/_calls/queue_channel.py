@@ -23,7 +23,7 @@ T = TypeVar("T")
 Needs = frozenset[str]
 """Settings that have a cost, so that only the first job that needs one turns it on."""
 
-_UNDECLARED = ("IDS_NOT_TRACKED", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
+UNDECLARED = ("IDS_NOT_TRACKED", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
 
 
 class QueueChannel(Channel):
@@ -175,7 +175,7 @@ class QueueChannel(Channel):
         try:
             return await send(node, waiter)
         except RefusedError as error:
-            if error.code not in _UNDECLARED:
+            if error.code not in UNDECLARED:
                 raise
             # The topic was deleted, or a node behind a load balancer has yet to learn of it.
             self._incarnation = None

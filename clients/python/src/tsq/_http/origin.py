@@ -13,18 +13,20 @@ _FIELD_BY_ROUTE = {
     "/finish": "results",
     "/info": "version",
     "/postpone": "results",
+    "/progress": "results",
     "/pub/batch": "results",
     "/receive": "messages",
     "/reject": "results",
     "/requeue": "results",
     "/schedules": "schedules",
     "/topic/settings": "own",
+    "/watch": "updates",
 }
 
 ABOUT_THE_REQUEST = (400, 401, 407, 413, 414, 431)
 """With these a proxy refuses the request's form, size or login, whether nsqd is up or not."""
 
-NEEDED_FEATURE = "calls"
+NEEDED_FEATURE = "results"
 """An nsqd whose `/info` lists this has everything that the library uses."""
 
 RIGHT_PORT = "give nsqd's HTTP address, whose port is 4151 by default, or 4152 for https"

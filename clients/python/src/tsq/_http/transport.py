@@ -79,6 +79,7 @@ class Transport:
         if self.lease < 1:
             raise ValueError("lease must be at least 1 second")
         self._call_timeout = timeout_of(timeout)
+        self.call_seconds = self._call_timeout or 2 * self.lease
         # Several requests can go unanswered before a lease ends.
         self.request_timeout = min(max(self.lease / 5, 1), 10)
         self.interval = min(self.lease / 10, 5)
@@ -183,7 +184,7 @@ class Transport:
         If `only` is given, no other node is asked.
         """
         given = waiter.call_timeout or self._call_timeout
-        seconds = given or 2 * self.lease
+        seconds = given or self.call_seconds
         deadline = time.monotonic() + seconds
         # Only a limit that the application has chosen cuts off a transfer that makes progress.
         if given:

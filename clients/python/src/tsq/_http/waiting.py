@@ -13,16 +13,20 @@ import socket
 import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine
+from contextvars import Context
 from typing import Any, TypeVar, cast
 from weakref import WeakValueDictionary
 
 from .._errors import UnavailableError
-from .._runtime import warn_once
+from .._runtime import start_thread, warn_once
 
 T = TypeVar("T")
 
 MAX_CALLS = 64
 """How many calls of one client send requests at the same time."""
+
+Background = Callable[[], Coroutine[Any, Any, None]]
+_tasks: set[asyncio.Task[None]] = set()  # asyncio itself holds tasks weakly.
 
 
 def run(call: Coroutine[Any, Any, T]) -> T:
@@ -160,6 +164,11 @@ class Waiter:
     def new_signal(self) -> Signal:
         return Signal()
 
+    @staticmethod
+    def start(work: Background, on_cancelled: Callable[[], None]) -> None:
+        """Run a coroutine beside the caller. It must wait through this class."""
+        start_thread("watch", lambda: run(work()))
+
     async def in_turn(
         self, limit: CallLimit, seconds: float, call: Callable[[], Awaitable[T]]
     ) -> T:
@@ -206,6 +215,17 @@ class AsyncWaiter(Waiter):
 
     def new_signal(self) -> Signal:
         return AsyncSignal()
+
+    @staticmethod
+    def start(work: Background, on_cancelled: Callable[[], None]) -> None:
+        def on_done(task: asyncio.Task[None]) -> None:
+            _tasks.discard(task)
+            if task.cancelled():
+                on_cancelled()
+
+        # It serves other callers too, so it must not count as a part of this one's job.
+        _tasks.add(task := Context().run(asyncio.get_running_loop().create_task, work()))
+        task.add_done_callback(on_done)
 
     async def in_turn(
         self, limit: CallLimit, seconds: float, call: Callable[[], Awaitable[T]]

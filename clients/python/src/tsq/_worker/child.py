@@ -26,6 +26,7 @@ from .children import Children, adopt_orphans, kill_with_group
 from .handlers import Handlers, Remainder
 from .in_process import create_task
 from .lease import INTERRUPTED, Response
+from .progress import MIN_INTERVAL
 from .run import Run
 
 _REAP_INTERVAL = 1.0
@@ -50,10 +51,19 @@ class Notice(NamedTuple):
     is_lost: bool
     must_end: bool
     limit_reached: float | None
+    is_cancelled: bool
 
     @staticmethod
     def of(run: Run) -> "Notice":
-        return Notice(run.is_stopping, run.is_lost, run.must_end, run.limit_reached)
+        return Notice(
+            run.is_stopping, run.is_lost, run.must_end, run.limit_reached, run.is_cancelled
+        )
+
+
+class Progress(NamedTuple):
+    """What a child tells the worker about its running job."""
+
+    text: str
 
 
 class Interrupted(KeyboardInterrupt):
@@ -202,13 +212,14 @@ def _serve_jobs(sock: socket.socket, handlers: Handlers) -> None:
 class _Child:
     """Runs handlers on its main thread, while another thread listens to the worker.
 
-    For each job it sends the worker a response. Before that, a job that reaches its limit sends
-    the place where it is, as text, and `REPORTING` if its handler ends.
+    For each job it sends the worker its progress, and then a response. A job that reaches its limit
+    first sends the place where it is, as text, and `REPORTING` if its handler ends.
     """
 
     def __init__(self, link: Link, handlers: Handlers) -> None:
         self._link = link
-        self._sending = threading.Lock()
+        self._sending = threading.RLock()
+        self._has_progress = threading.Event()
         self._handlers = handlers
         self._jobs: queue.SimpleQueue[tuple[Json, Run] | None] = queue.SimpleQueue()
         self._is_busy = False
@@ -218,6 +229,7 @@ class _Child:
     def run(self) -> None:
         signal.signal(signal.SIGUSR1, lambda *_: on_interrupt.get(lambda: None)())
         start_thread("listener", self._listen, threading.get_ident())
+        start_thread("progress", self._send_progress)
         while (job := self._jobs.get()) is not None:
             context = self._handlers.new_context()
             result = context.run(self._start, *job)
@@ -233,6 +245,18 @@ class _Child:
     def _send(self, message: object) -> None:
         with self._sending, suppress(OSError):
             self._link.send(message)
+
+    def _note_progress(self) -> None:
+        if not self._has_progress.is_set():
+            self._has_progress.set()
+
+    def _send_progress(self) -> None:
+        while self._has_progress.wait():
+            self._has_progress.clear()
+            with self._sending:  # After the response, it would count for the next job.
+                if self._is_busy and (text := _latest.progress) is not None:
+                    self._send(Progress(text))
+            time.sleep(MIN_INTERVAL)
 
     def _start(self, received: Json, run: Run) -> Response | Remainder:
         def interrupt() -> None:
@@ -273,7 +297,9 @@ class _Child:
                 if isinstance(message := self._link.receive(), Notice):
                     self._apply(message, _latest, main_thread)
                     continue
-                _latest = Run(on_reporting=partial(self._send, REPORTING))
+                _latest = Run(
+                    on_reporting=partial(self._send, REPORTING), on_progress=self._note_progress
+                )
                 self._is_busy = True
                 self._jobs.put((message, _latest))
         if self._is_busy:
@@ -289,6 +315,7 @@ class _Child:
             if stuck is not None:
                 self._send("".join(traceback.format_tb(stuck)).rstrip())
         run.is_stopping |= notice.is_stopping
+        run.is_cancelled |= notice.is_cancelled
         run.is_lost |= notice.is_lost
         if notice.must_end and not run.must_end:
             run.must_end = True

@@ -17,12 +17,13 @@ from functools import partial
 from typing import Any, TypeVar
 
 from .._errors import HoldQueue, Postpone, Reject
-from .._models import Delivery, Json, Notices, format_duration
+from .._models import Delivery, Encoder, Job, Json, Notices, format_duration
+from .._reports import shortened
 from .._runtime import RunningJob, log, running_job
 from .context import own_copy
 from .lease import FINISH, HOLD, INTERRUPTED, TOO_LONG, Response, label_of
 from .mistakes import check_handlers, warn_of_error
-from .results import check_handler_result, complete, has_pending_work
+from .results import complete, has_pending_work, take_handler_result
 from .run import Run
 
 D = TypeVar("D", bound=Delivery)
@@ -56,6 +57,7 @@ class Handlers:
         handler: Handler[D],
         around: Around[D] | None,
         on_killed: Callable[[D, Exception], object] | None = None,
+        encoder: Encoder | None = None,
     ) -> None:
         """`on_killed` gets the failure of a run whose handler could not end, and so not report."""
         check_handlers(handler, around)
@@ -67,6 +69,7 @@ class Handlers:
         self._only = functions[0]
         self._by_name = by_name
         self._read = read
+        self._encoder = encoder
         self._around: Callable[[Any], Any] | None = around
         self._on_killed: Callable[[Any, Exception], object] | None = on_killed
         self._context = copy_context()
@@ -91,6 +94,8 @@ class Handlers:
                 raise Unhandled(name)
         delivery = self._read(received)
         delivery._notices = notices
+        notices.keeps_result = received.get("keeps_result", False) and isinstance(delivery, Job)
+        notices.encoder, notices.is_last_attempt = self._encoder, _is_last_attempt(received)
         running_job.set(RunningJob(self.topic, delivery.id, delivery.headers))
         if id(handler) in self._coroutines:
             return partial(self._call_coroutine, handler, delivery)
@@ -99,26 +104,26 @@ class Handlers:
                 stack.enter_context(self._around(delivery))
             # A lambda or a decorator may hide a coroutine function.
             if has_pending_work(result := handler(delivery)):
-                return partial(_await_within, stack.pop_all(), result)
-            check_handler_result(result)
+                return partial(_await_within, stack.pop_all(), result, notices)
+            take_handler_result(result, notices)
         return None
 
     async def _call_coroutine(self, handler: Callable[[D], Awaitable[object]], delivery: D) -> None:
         if self._around is None:
-            check_handler_result(await complete(handler(delivery)))
+            take_handler_result(await complete(handler(delivery)), delivery._notices)
             return
         async with AsyncExitStack() as stack:
             if isinstance(manager := self._around(delivery), AbstractAsyncContextManager):
                 await stack.enter_async_context(manager)
             else:
                 stack.enter_context(manager)
-            check_handler_result(await complete(handler(delivery)))
+            take_handler_result(await complete(handler(delivery)), delivery._notices)
 
     def outcome(self, received: Json, run: Run, error: BaseException | None) -> Response:
         """Call this in the job's context, so that an error tracker gets its user with the log."""
         if (overrun := run.begin_report(error)) is not None:
             if not run.is_abandoned:
-                self._log_failure(received, overrun)
+                self._log_failure(received, run, overrun)
             return TOO_LONG
         if error is not None and isinstance(error := unwrap(error), Postpone):
             return _postponement(error)
@@ -126,23 +131,24 @@ class Handlers:
         if run.has_seen_loss:
             return INTERRUPTED
         if error is None:
-            return FINISH
+            return FINISH if run.result is None else (FINISH[0], run.result)
         if isinstance(error, Unhandled):
             return "/postpone", {"reason": "unhandled", "error": str(error)[:1024]}
         if run.is_signalled:
             log.warning(_SIGNALLED, self.topic, label_of(received), exc_info=error)
             return INTERRUPTED
-        self._log_failure(received, error)
+        self._log_failure(received, run, error)
         warn_of_error(error)
         return "/reject" if isinstance(error, Reject) else "/requeue", {
-            "error": "".join(traceback.format_exception_only(error)).strip()[:1024],
+            "error": shortened("".join(traceback.format_exception_only(error)).strip()),
             "stack": "".join(traceback.format_exception(error))[-4096:],
         }
 
     def report(self, received: Json, run: Run, error: Exception) -> None:
         """Report a failure from another thread or process than the handler's."""
         context = own_copy(self._context if run.context is None else run.context)
-        context.run(self._log_failure, received, error)
+        run.is_last_attempt = _is_last_attempt(received)  # A child has only told its own copy.
+        context.run(self._log_failure, received, run, error)
         if self._on_killed is not None:
             try:
                 delivery = self._read(received)
@@ -151,8 +157,24 @@ class Handlers:
             except Exception:
                 log.exception("%s: cannot report %s", self.topic, label_of(received))
 
-    def _log_failure(self, received: Json, error: BaseException) -> None:
-        log.error("%s: %s has failed", self.topic, label_of(received), exc_info=error)
+    def _log_failure(self, received: Json, run: Run, error: BaseException) -> None:
+        future = "will be retried" if will_run_again(run, error) else "will not run again"
+        log.error(
+            "%s: %s has failed, and %s", self.topic, label_of(received), future, exc_info=error
+        )
+
+
+def will_run_again(notices: Notices, error: BaseException) -> bool:
+    """For a run that has failed."""
+    return not (
+        notices.is_cancelled or notices.is_last_attempt or isinstance(unwrap(error), Reject)
+    )
+
+
+def _is_last_attempt(received: Json) -> bool:
+    own = str(received["headers"].get("##max_attempts", ""))
+    limit = int(own) if own.isdecimal() and len(own) < 10 else received.get("max_attempts", 0)
+    return bool(0 < limit <= received["attempts"])
 
 
 def _postponement(error: Postpone) -> Response:
@@ -163,9 +185,9 @@ def _postponement(error: Postpone) -> Response:
     return "/postpone", {"delay": format_duration(delay - lead), HOLD: error.seconds}
 
 
-async def _await_within(stack: ExitStack, pending: object) -> None:
+async def _await_within(stack: ExitStack, pending: object, notices: Notices) -> None:
     with stack:
-        check_handler_result(await complete(pending))
+        take_handler_result(await complete(pending), notices)
 
 
 def unwrap(error: BaseException) -> BaseException:

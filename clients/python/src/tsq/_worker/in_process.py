@@ -19,6 +19,8 @@ from .worker import Worker
 class LoopRunner:
     """Runs coroutines. A blocking `work` starts its event loop only when the first one appears."""
 
+    can_kill = False
+
     def __init__(self, worker: Worker, handlers: Handlers, on_need: Callable[[], None]) -> None:
         self._worker = worker
         self._handlers = handlers
@@ -130,6 +132,8 @@ class LoopRunner:
 
 class ThreadRunner:
     """Has a thread for each slot, and one more for each abandoned handler."""
+
+    can_kill = False
 
     def __init__(self, worker: Worker, handlers: Handlers, count: int, loop: LoopRunner) -> None:
         self._worker = worker

@@ -43,6 +43,11 @@ class Lease:
     is_pinned: bool = False
     """Whether another address has said that only `node` takes the token."""
     response: Response | None = None
+    result: Json | None = None
+    """The fields that its finish carries."""
+    progress: str | None = None
+    """The progress that was sent last, at `progress_at`."""
+    progress_at: float = -math.inf
     run: Run = field(default_factory=Run)
     on_notice: Callable[[], object] | None = None
     """Passes the notices of `run` on to a coroutine or a child process. It must not block."""
@@ -50,6 +55,10 @@ class Lease:
     @property
     def label(self) -> str:
         return label_of(self.received)
+
+    @property
+    def result_size(self) -> int:
+        return sum(map(len, self.result.values())) if self.result else 0
 
     def notify(self) -> None:
         if (on_notice := self.on_notice) is not None:
@@ -63,5 +72,14 @@ def label_of(received: Json) -> str:
     return printable(f"{id} ({name}attempt {received['attempts']})")
 
 
-def tokens_of(leases: Iterable[Lease]) -> list[str]:
-    return [lease.received["token"] for lease in leases]
+def tokens_of(leases: Iterable[Lease], path: str) -> list[str | Json]:
+    """For a route that takes a result or a progress, each token is listed together with that."""
+    tokens: list[str | Json] = []
+    for lease in leases:
+        token = lease.received["token"]
+        if path == "/progress":
+            token = {"token": token, "progress_json": lease.progress}
+        elif path == "/finish" and lease.result:
+            token = {"token": token, **lease.result}
+        tokens.append(token)
+    return tokens

@@ -9,11 +9,14 @@ from .._errors import RefusedError, TsqError
 from .._http.node import Node, TokensPending
 from .._http.transport import Transport
 from .._http.waiting import Waiter, run
-from .._models import Json
-from .._runtime import log, start_thread
+from .._models import Json, encode_json
+from .._runtime import log, printable, start_thread
 from .lease import FINISH, TOO_LONG, Lease, Response, tokens_of
 
 _MAX_TOKENS = 1000
+_MAX_RESULT_CHARACTERS = 128 * 1024
+"""Of the results that share a request, so that it passes a proxy's usual limit of 1 MiB."""
+_TOO_LARGE = ("HTTP_413", "BODY_TOO_BIG")
 _MAX_FINISH_REQUESTS = 2
 """For each node. While one waits for a sync, the other can join the next sync."""
 _MAX_UNSAVED = 100
@@ -36,6 +39,7 @@ class Leases:
         worker_id: str,
         changed: threading.Condition,
         on_lost: Callable[[Lease], None],
+        on_cancelled: Callable[[Lease], None],
         concurrency: int = 1,
     ) -> None:
         self.held: set[Lease] = set()
@@ -53,6 +57,7 @@ class Leases:
         self._worker_id = worker_id
         self._changed = changed
         self._on_lost = on_lost
+        self._on_cancelled = on_cancelled
         self._max_unsaved = max(_MAX_UNSAVED, concurrency)
         self._finishes: dict[Node, list[Lease]] = {node: [] for node in transport.nodes}
         self._finish_requests = dict.fromkeys(transport.nodes, 0)
@@ -60,6 +65,20 @@ class Leases:
     def note_limit(self, reply: Json) -> None:
         if limit_ms := reply.get("run_limit_ms"):
             self.run_limit = limit_ms / 1000
+
+    def note_results(self, leases: list[Lease], reply: Json) -> None:
+        for lease, result in zip(leases, reply.get("results", ()), strict=False):
+            if "result_error" in result:
+                self.report_bad_result(lease, result["result_error"])
+
+    def report_bad_result(self, lease: Lease, problem: str) -> None:
+        text = "%s: %s has finished without its result: %s"
+        log.error(text, self._topic, lease.label, printable(problem))
+
+    def send_progress(self, leases: list[Lease]) -> None:
+        """Called without the lock. A value that is lost is sent again later."""
+        if isinstance(error := self._send(leases, ("/progress", {}))[1], RefusedError):
+            log.error("%s: cannot report progress: %s", self._topic, str(error))
 
     def limit_of(self, lease: Lease) -> float:
         return lease.run_limit or self.run_limit or math.inf
@@ -83,7 +102,7 @@ class Leases:
                 start_thread("renewal", self.renew, leases[start : start + _MAX_TOKENS])
 
     def renew(self, leases: list[Lease]) -> set[Lease]:
-        """Send one renewal, for leases from one node. Returns those that nsqd has confirmed."""
+        """Send one renewal, for leases from one node. Returns those whose jobs may run."""
         sent_at = time.monotonic()
         outcomes, error = self._send(
             leases, ("/extend", {"stopping": "true"} if self.is_stopping else {})
@@ -93,9 +112,12 @@ class Leases:
         confirmed = set()
         with self._changed:
             for lease, outcome in zip(leases, outcomes, strict=True):
-                if outcome == "ok":
+                if outcome in ("ok", "stop"):
                     lease.renewed_at = max(lease.renewed_at, sent_at)
-                    confirmed.add(lease)
+                    if outcome == "ok":
+                        confirmed.add(lease)
+                    else:
+                        self._on_cancelled(lease)
                 elif outcome == "lost":
                     self.held.discard(lease)
                     self._on_lost(lease)
@@ -149,10 +171,10 @@ class Leases:
         while True:
             with self._changed:
                 self.repeat_finishes(failed)
-                if not (leases := self._finishes[node][:_MAX_TOKENS]):
+                if not (leases := _first_request_of(self._finishes[node])):
                     self._finish_requests[node] -= 1
                     return
-                del self._finishes[node][:_MAX_TOKENS]
+                del self._finishes[node][: len(leases)]
             failed, _ = self._try_response(leases, FINISH, is_repeat=False)
 
     def _deliver(self, leases: list[Lease], response: Response, is_repeat: bool) -> None:
@@ -209,7 +231,8 @@ class Leases:
         origin = leases[0].node
         node = origin if any(lease.is_pinned for lease in leases) else transport.pick(origin)
         path, fields = request
-        body = fields | {"tokens": tokens_of(leases)}
+        text = encode_json(fields | {"tokens": tokens_of(leases, path)})
+        body = text.encode(errors="backslashreplace")  # An error may have a lone surrogate.
         waiter = Waiter(transport.request_timeout)
         try:
             reply = run(node.send_json("POST", path, waiter, None, body, self._worker_id))
@@ -217,6 +240,8 @@ class Leases:
             if error.code == "INVALID_ARG_DELAY":  # A handler's `Postpone` is beyond the limit.
                 log.error("%s: %s has failed: %s", self._topic, leases[0].label, str(error))
                 return self._send(leases, ("/requeue", {"error": str(error)}))
+            if error.code in _TOO_LARGE and path == "/finish" and self._drop_result(leases, error):
+                return self._send(leases, request)
             # In a cluster, any node that is still up may take over and let the lease expire.
             holders = transport.nodes if "peers" in origin.known_info else [origin]
             for lease in leases:
@@ -227,8 +252,30 @@ class Leases:
                 return outcomes_of(error.results), error
             return ["unavailable"] * len(leases), error
         self.note_limit(reply)
+        self.note_results(leases, reply)
         return outcomes_of(reply["results"]), None
+
+    def _drop_result(self, leases: list[Lease], error: TsqError) -> bool:
+        """A proxy may have a lower limit than nsqd, and the job must not run again for that."""
+        if not (kept := [one for one in leases if one.result and one.result.get("result_json")]):
+            return False
+        largest = max(kept, key=lambda one: one.result_size)
+        largest.result = {"result_error": f"its request was refused: {error}"}
+        self.report_bad_result(largest, largest.result["result_error"])
+        return True
+
+
+def _first_request_of(finishes: list[Lease]) -> list[Lease]:
+    size = 0
+    for count, lease in enumerate(finishes):
+        size += lease.result_size
+        if count == _MAX_TOKENS or (count > 0 and size > _MAX_RESULT_CHARACTERS):
+            return finishes[:count]
+    return finishes[:]
 
 
 def outcomes_of(results: Sequence[Json]) -> list[str]:
-    return ["unsaved" if result.get("unsaved") else result["outcome"] for result in results]
+    return [
+        "unsaved" if one.get("unsaved") else "stop" if one.get("stop") else one["outcome"]
+        for one in results
+    ]

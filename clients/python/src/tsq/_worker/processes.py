@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Literal
 
 from .._runtime import log, start_thread
-from .child import REPORTING, Link, Notice, fork, serve_forks
+from .child import REPORTING, Link, Notice, Progress, fork, serve_forks
 from .handlers import Handlers
 from .lease import GIVE_BACK, INTERRUPTED, TOO_LONG, Lease, Response
 from .worker import Worker
@@ -69,6 +69,8 @@ class ForkServer:
 
 class ProcessRunner:
     """Has a thread for each slot, which passes one job at a time to its child."""
+
+    can_kill = True
 
     def __init__(
         self,
@@ -176,8 +178,10 @@ class ProcessRunner:
 
 def _await_response(lease: Lease, link: Link) -> tuple[Response, bool]:
     """Returns the response, and whether the child is spent."""
-    while isinstance(message := link.receive(), str):
-        if message == REPORTING:
+    while isinstance(message := link.receive(), str | Progress):
+        if isinstance(message, Progress):
+            lease.run.progress = message.text
+        elif message == REPORTING:
             lease.run.is_reporting = True
         elif (overrun := lease.run.overrun) is not None:
             overrun.args = (f"{overrun}, at:\n{message}",)

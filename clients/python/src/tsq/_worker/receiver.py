@@ -74,12 +74,13 @@ class Receiver:
         fields = self._fields | {
             "max": slots,
             "wait": format_duration(wait),
-            "finish": tokens_of(finished),
+            "finish": tokens_of(finished, "/finish"),
         }
         run(node.info(Waiter(timeout)))
         sent_at = time.monotonic()
         reply = run(self._channel.receive(node, Waiter(wait + timeout), fields, self._worker.id))
         self._worker.leases.note_limit(reply)
+        self._worker.leases.note_results(finished, reply)
         unsaved = []
         for lease, outcome in zip(finished, outcomes_of(reply.get("results", ())), strict=False):
             if outcome == "unsaved":
@@ -90,6 +91,9 @@ class Receiver:
             self._worker.repeat_unsaved(unsaved)
         if reply.get("scope") == "node" and not reply["messages"]:
             self._look_elsewhere(node)
+        for received in reply["messages"]:
+            received["keeps_result"] = reply.get("keeps_results", False)
+            received["max_attempts"] = reply.get("max_attempts", 0)
         now = time.monotonic()
         return [
             Lease(received, node, now, now, sent_at, self._run_limit(received, reply))

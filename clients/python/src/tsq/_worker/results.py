@@ -9,7 +9,7 @@ from functools import partial
 from types import AsyncGeneratorType, FunctionType, GeneratorType, MethodType
 from typing import Any
 
-from .._models import NewJob
+from .._models import NewJob, Notices
 from .._runtime import running_job, warn_once
 
 _MAX_DEPTH = 3
@@ -62,9 +62,10 @@ def check_result(result: object) -> None:
             raise TypeError(f"the handler has returned {text}")
 
 
-def check_handler_result(result: object) -> None:
+def take_handler_result(result: object, notices: Notices) -> None:
     """Call this in the job's context. Unlike a handler, a task of Django may return False."""
-    if result is False:  # pynsq requeues a message then.
+    # pynsq requeues a message then. On a queue that keeps results, it is an answer like any other.
+    if result is False and not notices.keeps_result:
         advice = "return None to finish a job, and raise an exception to retry it"
         raise ValueError(f"the handler has returned False, which counts as a failure; {advice}")
     check_result(result)
@@ -73,6 +74,7 @@ def check_handler_result(result: object) -> None:
         warn_once(f"a handler has created a Reject or a Postpone, but finished its job; {advice}")
     if result is not None:
         _warn_of_background_work(next(_parts_of(result), None))
+    notices.keep(result)
 
 
 def _parts_of(value: Any, depth: int = _MAX_DEPTH) -> Iterator[object]:

@@ -44,7 +44,8 @@ class Run(Notices):
 
     def __reduce__(self) -> tuple[object, ...]:
         """A handler may send its job to another process, where only the notices have a meaning."""
-        return Notices, (self.is_stopping, self.is_lost, self.must_end, self.has_seen_loss)
+        told = self.is_stopping, self.is_lost, self.must_end, self.has_seen_loss
+        return Notices, (*told, self.is_cancelled, self.is_last_attempt)
 
     def enter_thread(self) -> None:
         self.thread = threading.get_ident()

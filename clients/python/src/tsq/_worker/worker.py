@@ -19,9 +19,14 @@ from .backup import Backup
 from .handlers import Handlers
 from .lease import FINISH, GIVE_BACK, HOLD, INTERRUPTED, TOO_LONG, Lease, Response
 from .leases import Leases
+from .progress import ProgressSender
 
 _LINGER = 0.005
 """How long the next request waits for the handlers of a batch, to finish their messages with it."""
+_RENEWAL_INTERVAL = 0.5
+"""The reply to a renewal tells of a cancellation, which a handler must learn within a second."""
+_MAX_CARRIED_RESULT = 128
+"""A longer result does not go with the next `/receive`, whose size would then have no limit."""
 _GRACE = 1.0
 """How long a handler that was told to stop has to clean up, before it is abandoned."""
 _REPORT_TIMEOUT = 5.0
@@ -37,6 +42,9 @@ _suspect_lock = PerProcess(lambda: threading.Lock())
 
 class Runner(Protocol):
     """Runs handlers. For each lease it calls `Worker.begin`, and after that `Worker.handled`."""
+
+    can_kill: bool
+    """Whether `abandon` ends the handler, and `Worker.handled` follows soon."""
 
     def start(self, leases: list[Lease]) -> None: ...
 
@@ -77,8 +85,15 @@ class Worker:
         self._should_stop = should_stop
         self._changed = threading.Condition()
         self.leases = Leases(
-            self._transport, self._topic, self.id, self._changed, self._on_lost, concurrency
+            self._transport,
+            self._topic,
+            self.id,
+            self._changed,
+            self._on_lost,
+            self._on_cancelled,
+            concurrency,
         )
+        self._progress = ProgressSender(self.leases.send_progress)
         self._running: set[Lease] = set()  # Those that the runner has, unless they are abandoned.
         self._unstarted: set[Lease] = set()  # Those that the runner has yet to look at.
         self._abandoned: set[Lease] = set()
@@ -189,6 +204,10 @@ class Worker:
                 self._report_overrun(lease)  # The handler has ended without learning of it.
             if lease.run.overrun is not None:
                 response = TOO_LONG
+            if response[0] == FINISH[0] and response[1]:
+                lease.result, response = response[1], FINISH
+                if "result_error" in lease.result:
+                    self.leases.report_bad_result(lease, lease.result["result_error"])
             if HOLD in response[1]:
                 self._holds += 1
                 start_thread("hold", self._hold, response[1].pop(HOLD))
@@ -196,7 +215,8 @@ class Worker:
             self._release(lease)
             is_open = lease.response is None and lease in self.leases.held
             goes_along = self._channel.confirms_at_once and lease.node is self._next_node
-            if is_open and response == FINISH and goes_along:
+            is_small = lease.result_size <= _MAX_CARRIED_RESULT
+            if is_open and response == FINISH and goes_along and is_small:
                 self._finished.append(lease)
                 return
             self.leases.respond(lease, response)
@@ -248,9 +268,11 @@ class Worker:
                 self._begin_shutdown(now)
             for lease in list(self._running):
                 self._check(lease, now)
+            self._progress.send_due(self._running, now)
             if now >= self._renew_at:
-                self._renew_at = now + self._transport.interval
-                self.leases.renew_older_than(now - self._transport.interval / 2)
+                interval = min(self._transport.interval, _RENEWAL_INTERVAL)
+                self._renew_at = now + interval
+                self.leases.renew_older_than(now - interval / 2)
                 self.backup.replace(self.leases.held, self.leases.is_stopping)
 
     def has_ended(self, is_receiving: bool) -> bool:
@@ -320,12 +342,19 @@ class Worker:
         else:
             self._tell(lease, "it has expired or reached max_run_time, or its message is gone", now)
 
+    def _on_cancelled(self, lease: Lease) -> None:
+        """The lease is renewed until the handler has ended, so no job of its key runs beside it."""
+        if lease in self._running and not lease.run.is_cancelled:
+            lease.run.is_cancelled = True
+            log.info("%s: %s is cancelled", self._topic, lease.label)
+            self._tell(lease, "", time.monotonic() if self.runner.can_kill else math.inf)
+
     def _tell(self, lease: Lease, reason: str, wait_until: float = math.inf) -> None:
         """Tell a handler to stop. nsqd may still honour its token, as after a restart."""
         lease.abandon_at = min(lease.abandon_at, wait_until + _GRACE)
         if lease.run.is_lost:
             return
-        if lease.run.overrun is None:  # That is reported as a failure.
+        if lease.run.overrun is None and not lease.run.is_cancelled:  # Those are reported apart.
             log.warning("%s: lease lost for %s: %s", self._topic, lease.label, reason)
         lease.run.is_lost = True
         lease.notify()
@@ -334,6 +363,9 @@ class Worker:
             self._release(lease)
 
     def _abandon(self, lease: Lease) -> None:
+        if lease.run.is_cancelled and lease.run.overrun is None and self.runner.can_kill:
+            self.runner.abandon(lease)  # The response follows when its process is gone.
+            return
         log.warning(
             "%s: the handler of %s has not stopped, and is abandoned", self._topic, lease.label
         )

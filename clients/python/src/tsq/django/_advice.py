@@ -19,7 +19,7 @@ _LATER = "task.using(run_after=timezone.now() + timedelta(seconds=30))"
 _QUEUE_SETTING = 'give the queue "settings": {%s} in the OPTIONS of TASKS'
 _EVERY_EXCEPTION = "every exception is retried; raise tsq.Reject for one that should not be"
 _NO_ACKS = "leave it out: a task is finished only after it has run, and none is fetched ahead"
-_NO_RESULTS = "leave it out: tsq stores no return values"
+_RESULTS = 'to store return values, write "keep_results": True in the OPTIONS of TASKS'
 
 FOR_TASKS = _table(
     {
@@ -42,7 +42,9 @@ FOR_TASKS = _table(
         "rate_limit rate": _QUEUE_SETTING % '"rate": "100/m"',
         "expires ttl": _QUEUE_SETTING % '"ttl": "1h"',
         "acks_late reject_on_worker_lost": _NO_ACKS,
-        "ignore_result result_ttl track_started": _NO_RESULTS,
+        "ignore_result": _RESULTS,
+        "result_ttl": _QUEUE_SETTING % '"keep_finished": "7d"',
+        "track_started": "leave it out: a task's result shows that it is running",
         "name": "leave it out: a task's name is its import path",
         "args kwargs": "pass the arguments to enqueue",
         "link link_error": "let the task enqueue the next one",
@@ -60,7 +62,8 @@ FOR_METHODS = _table(
         "retry": "raise an exception, or tsq.Postpone(seconds), which uses no attempt",
         "request": "write tsq.django.current_job(), which has id and attempts",
         "s si signature": "there are no chains or groups; let a task enqueue the next one",
-        "AsyncResult": "write default_task_backend.queue(name).find(id)",
+        "AsyncResult": "write task.get_result(id)",
+        "update_state": "write tsq.django.current_job().update_progress(value)",
     }
 )
 
@@ -82,7 +85,8 @@ FOR_OPTIONS = _table(
         "always_eager eager": 'give "BACKEND" the path of ImmediateBackend',
         "autoretry_for": _EVERY_EXCEPTION,
         "acks_late prefetch_multiplier visibility_timeout": _NO_ACKS,
-        "result_backend ignore_result": _NO_RESULTS,
+        "result_backend ignore_result": _RESULTS,
+        "result_expires": 'write "settings": {"keep_finished": "7d"}',
         "serializer accept_content": "leave it out: arguments are always JSON",
         "timezone": 'a schedule takes "zone", which is TIME_ZONE by default',
     }

@@ -28,6 +28,7 @@ from ._commit import send_after_commit, transactions_to_await
 from ._commit_queue import CommitQueue
 from ._job_options import TsqTask, options_of
 from ._outbox_queue import OutboxQueue, faked_transactions
+from ._results import read_result
 from ._running import check_arguments, find_task, placement_of, run_task
 from ._settings import arguments_of, check_entry, schedules_by_queue
 from ._tasks import BaseTaskBackend, new_result, signals, update
@@ -51,6 +52,14 @@ def _check_job(queue: Queue, data: Json, enqueue_timeout: Any = None, **options:
         run(queue._jobs.check_key_in_transaction(Waiter()))
 
 
+def _keeps_results(*levels: Json) -> bool:
+    for options in levels:
+        for given in options, options.get("settings") or {}:
+            if (value := given.get("keep_results")) is not None:
+                return value in (True, "yes", "true")
+    return False
+
+
 def fake_server() -> FakeServer:
     """In a test, the `FakeServer` that has its tasks. Each test begins with an empty one."""
     if not isinstance(server := fake.active(), FakeServer):
@@ -65,14 +74,13 @@ class Backend(BaseTaskBackend):
     supports_defer = True
     supports_async_task = True
     supports_priority = True
-    supports_get_result = False
-    """nsqd stores no return values. `queue(name).find(result.id)` tells a job's state."""
 
     def __init__(self, alias: str, params: Json) -> None:
         check_entry(alias, params)
         super().__init__(alias, params)
         self._database = self.options.get("database", DEFAULT_DB_ALIAS)
         self._commits_first = params.get("ENQUEUE_ON_COMMIT", True)
+        self.supports_get_result = bool(self._names_with_results())
 
     def queue(self, name: str = "default") -> Queue:
         """The `tsq.Queue` behind one of Django's queues, to find, change, count or list jobs."""
@@ -109,6 +117,22 @@ class Backend(BaseTaskBackend):
         added = await self._shared(task.queue_name, AsyncQueue).add(data, **options)
         return await sync_to_async(self._enqueued)(result, added)
 
+    def get_result(self, result_id: str) -> Any:
+        """The task as it is now. To wait for its end, call `queue(name).result(id)`."""
+        if not (names := self._names_with_results()):
+            where = f"TASKS[{self.alias!r}]['OPTIONS']"
+            raise NotImplementedError(
+                f"no queue keeps results; add 'keep_results': True to {where}"
+            )
+        return read_result(self.alias, {name: self.queue(name) for name in names}, id_of(result_id))
+
+    def _names_with_results(self) -> list[str]:
+        """With an empty QUEUES any name is allowed, and only some are known."""
+        own = self.options.get("queues", {})
+        used = [name for alias, name, _ in list(_queues) if alias == self.alias]
+        names = sorted(self.queues or {"default", *own, *used})
+        return [name for name in names if _keeps_results(own.get(name, {}), self.options)]
+
     def run(self, job: Job, queue: str | None = None) -> None:
         """Run the task of a job. In a test, pass this to `FakeServer.run`."""
         run_task(self, job, queue)
@@ -121,7 +145,7 @@ class Backend(BaseTaskBackend):
 
     def save_metadata(self, result_id: str, metadata: Json) -> None:
         """Only django-tasks 0.11 has this."""
-        warn_once("tsq stores no results, so save_metadata has no effect")
+        warn_once("save_metadata has no effect; write current_job().update_progress(value)")
 
     def check(self, **_: object) -> Iterator[Any]:
         try:

@@ -1,6 +1,6 @@
 """The queue of a backend that enqueues through the outbox."""
 
-from collections.abc import Iterable
+from collections.abc import Generator, Iterable
 from typing import Any
 
 from django.db import connections
@@ -41,9 +41,16 @@ class OutboxQueue(Queue):
     def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
         return super().find(id, transaction=self._or_default(transaction))
 
-    def cancel(self, id: str, *, transaction: object = None) -> Any:
-        if transaction is not None:
-            return super().cancel(id, transaction=transaction)
+    def result(self, id: str, *, transaction: object = None, **options: Any) -> Any:
+        return super().result(id, transaction=self._or_default(transaction), **options)
+
+    def watch(self, id: str, *, transaction: object = None) -> Generator[FoundJob, None, None]:
+        return super().watch(id, transaction=self._or_default(transaction))
+
+    def cancel(self, id: str, *, running: bool = False, transaction: object = None) -> Any:
+        # A row cannot stop a job, so that acts at once, like the other calls.
+        if transaction is not None or (running and self._in_outbox(id) is None):
+            return super().cancel(id, running=running, transaction=transaction)
         if databases := faked_transactions(self._database):
             return cancel_after_commit(databases, self, id, super().cancel) and "outbox"
         try:

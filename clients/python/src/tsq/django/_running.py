@@ -15,12 +15,12 @@ from typing import Any
 from django.db import connections
 from django.utils import timezone
 
-from .._errors import Postpone
+from .._errors import Postpone, ResultError
 from .._models import Job, Json
 from .._runtime import printable, start_thread
 from .._worker import queries
 from .._worker.child import on_interrupt
-from .._worker.handlers import Unhandled, unwrap
+from .._worker.handlers import Unhandled, unwrap, will_run_again
 from .._worker.mistakes import signature_of
 from .._worker.results import check_result, complete, has_pending_work
 from .._worker.run import Run
@@ -33,7 +33,7 @@ _job: ContextVar[Job] = ContextVar("tsq_job")
 
 
 def current_job() -> Job:
-    """The job of the running task, with `stopping` and `lease_lost`.
+    """The job of the running task, with `stopping`, `lease_lost` and `update_progress`.
 
     Outside a worker, as with `ImmediateBackend`, it is an empty job that is never told to stop.
     """
@@ -98,13 +98,20 @@ def run_task(backend: Any, job: Job, queue: str | None) -> None:
         is_given_back = run.is_signalled or (job.stopping and job._notices.has_seen_loss)
         if error is run.overrun:
             if not run.is_abandoned:  # Otherwise `report_killed` has sent the signal.
-                _finish_as_failed(backend, result, error)
+                _finish_as_failed(backend, result, job, error)
+        elif job._notices.is_cancelled:
+            _finish_as_failed(backend, result, job, error)
         elif is_given_back or isinstance(unwrap(error), Postpone):
             _finish(backend, result, status=base.TaskResultStatus.READY)
         else:
-            _finish_as_failed(backend, result, error)
+            _finish_as_failed(backend, result, job, error)
         raise
     else:
+        if job._notices.is_cancelled and job._notices.has_seen_loss:
+            cancellation = ResultError(job.id, "cancelled", "the job was cancelled")
+            _finish_as_failed(backend, result, job, cancellation)
+            return
+        job._notices.keep(value)
         _finish(backend, result, status=SUCCESSFUL, _return_value=value)
     finally:
         _job.reset(token)
@@ -117,7 +124,7 @@ def report_killed(backend: Any, queue: str, job: Job, error: Exception) -> None:
     try:
         raise error  # Receivers read it from `sys.exc_info`.
     except Exception:
-        _finish_as_failed(backend, result, error)
+        _finish_as_failed(backend, result, job, error)
     finally:
         connections.close_all()  # Those that receivers have opened, since this thread ends.
 
@@ -127,12 +134,17 @@ def _run_of(job: Job) -> Run:
     return job._notices if isinstance(job._notices, Run) else Run()
 
 
-def _running_result(backend: Any, job: Job, queue: str | None) -> Any:
+def placed_task(path: object, job_priority: int, queue: str | None, alias: str) -> Any:
     # Another language may have used a priority beyond Django's range.
-    priority = max(-100, min(-int(job.headers.get("##priority", 0)), 100))
-    task = find_task(job.name)
-    if (task.priority, task.queue_name, task.backend) != (priority, queue, backend.alias):
-        task = task.using(priority=priority, queue_name=queue, backend=backend.alias)
+    priority = max(-100, min(-job_priority, 100))
+    task = find_task(path)
+    if (task.priority, task.queue_name, task.backend) != (priority, queue, alias):
+        task = task.using(priority=priority, queue_name=queue, backend=alias)
+    return task
+
+
+def _running_result(backend: Any, job: Job, queue: str | None) -> Any:
+    task = placed_task(job.name, int(job.headers.get("##priority", 0)), queue, backend.alias)
     data = job.data if isinstance(job.data, dict) else {}
     args, kwargs = data.get("args") or [], data.get("kwargs") or {}
     has_other_data = data is not job.data or data.keys() - {"args", "kwargs"}
@@ -171,10 +183,14 @@ def _finish(backend: Any, result: Any, **fields: object) -> None:
     signals.task_finished.send_robust(type(backend), task_result=result)
 
 
-def _finish_as_failed(backend: Any, result: Any, error: BaseException) -> None:
+def _finish_as_failed(backend: Any, result: Any, job: Job, error: BaseException) -> None:
+    """To Django, FAILED is final, so a task that will be retried is READY."""
     kind = f"{type(error).__module__}.{type(error).__qualname__}"
-    failure = base.TaskError(exception_class_path=kind, traceback=traceback.format_exc())
-    _finish(backend, result, status=base.TaskResultStatus.FAILED, errors=[failure])
+    failure = base.TaskError(
+        exception_class_path=kind, traceback="".join(traceback.format_exception(error))
+    )
+    status = "READY" if will_run_again(job._notices, error) else "FAILED"
+    _finish(backend, result, status=base.TaskResultStatus[status], errors=[failure])
 
 
 def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) -> object:

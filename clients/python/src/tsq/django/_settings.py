@@ -17,7 +17,15 @@ from ._job_options import options_of
 from ._running import check_arguments, find_task, placement_of
 
 _CONNECTION_OPTIONS = ("url", "secret", "tls", "lease", "enqueue_timeout")
-_DECLARED_OPTIONS = ("channel", "attempts", "retry", "order_by", "settings", "version")
+_DECLARED_OPTIONS = (
+    "channel",
+    "attempts",
+    "retry",
+    "order_by",
+    "keep_results",
+    "settings",
+    "version",
+)
 QUEUE_OPTIONS = (*_CONNECTION_OPTIONS, *_DECLARED_OPTIONS)
 OPTIONS = (*QUEUE_OPTIONS, "prefix", "queues", "schedules", "around", "outbox_table", "database")
 _INHERITED = ("attempts", "retry", "key", "max_run_time")

@@ -32,6 +32,7 @@ if _package == "django_tasks":
         )
 
 base: Any = import_module(f"{_package}.base")
+exceptions: Any = import_module(f"{_package}.exceptions")
 signals: Any = import_module(f"{_package}.signals")
 Task: Any = base.Task
 BaseTaskBackend: Any = import_module(f"{_package}.backends.base").BaseTaskBackend

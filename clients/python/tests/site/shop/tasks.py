@@ -186,3 +186,13 @@ def query_in_cleanup(lock):
         time.sleep(600)
     finally:
         locking_query.call(lock)
+
+
+@task
+def answer(value):
+    if value == "raise":
+        raise KeyError(value)
+    if value == "sleep":
+        current_job().update_progress("asleep")
+        time.sleep(60)
+    return value

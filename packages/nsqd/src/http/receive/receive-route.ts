@@ -108,7 +108,9 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   const limit = wanted.workerId === '' ? '' : workerLimitField(host, wanted)
   const settings = host.broker.find(wanted.topic)?.channels.get(wanted.channel)?.settings
   const results = settings?.keepResults === true ? ',"keeps_results":true' : ''
-  const end = `],"lease_ms":${wanted.leaseMs}${runLimitField(host, wanted)}${limit}${results}${scope}${finished ? `,${finished.field}` : ''}}`
+  const attempts =
+    wanted.workerId !== '' && settings?.maxAttempts ? `,"max_attempts":${settings.maxAttempts}` : ''
+  const end = `],"lease_ms":${wanted.leaseMs}${runLimitField(host, wanted)}${limit}${attempts}${results}${scope}${finished ? `,${finished.field}` : ''}}`
   if (batch === undefined || batch.leases.length === 0) return replyWith('', end)
   // If this fails too, the leases time out.
   const giveBack = (): void =>
