@@ -26,7 +26,7 @@ func TestAJobAtItsLimitIsReportedOnceLikeAFailure(t *testing.T) {
 	}{
 		"its own":                       {own: time.Second, lease: time.Minute},
 		"the queue's, below the lease":  {lease: time.Minute, rewrite: []string{`"messages"`, `"max_run_time_ms":10,"messages"`}},
-		"the queue's, beyond the lease": {lease: 3 * time.Second, rewrite: []string{`"results"`, `"run_limit_ms":3001,"results"`}},
+		"the queue's, beyond the lease": {lease: 3 * time.Second, rewrite: []string{`"results":`, `"run_limit_ms":3001,"results":`}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStage(t, nil)
@@ -49,7 +49,7 @@ func TestAJobAtItsLimitIsReportedOnceLikeAFailure(t *testing.T) {
 
 func TestAJobsOwnLimitOverridesAShorterOneOfTheQueue(t *testing.T) {
 	s := newStage(t, nil)
-	s.rewrite = strings.NewReplacer(`"messages"`, `"max_run_time_ms":1,"messages"`, `"results"`, `"run_limit_ms":1,"results"`)
+	s.rewrite = strings.NewReplacer(`"messages"`, `"max_run_time_ms":1,"messages"`, `"results":`, `"run_limit_ms":1,"results":`)
 	must(s.queue.Add(background, 0, &tsq.AddOptions{MaxRunTime: time.Hour}))
 	defer s.start(tsq.WorkOptions{}, func(ctx context.Context, job *tsq.Job[int]) error {
 		deadline, _ := ctx.Deadline()

@@ -148,7 +148,9 @@ class FakeTopic:
             entry = next((one for one in reversed(self._entries) if one.job.id == id), None)
 
         def view() -> Json | None:
-            return entry and {k: v for k, v in self._view(entry).items() if k != "body_base64"}
+            if entry is None:
+                return None
+            return {name: one for name, one in self._view(entry).items() if name != "body_base64"}
 
         return FakeUpdates(view, kind == "result", self.keeps_results)
 
