@@ -53,8 +53,9 @@ class Scene {
   }
 }
 
-function untilProgress(caller: Caller, id: string): Promise<unknown> {
-  return until(`${id} shows progress`, async () => (await caller.find(id))?.['progress'], PATIENT)
+async function untilProgress(caller: Caller, id: string, progress: string): Promise<void> {
+  const shows = async (): Promise<boolean> => (await caller.find(id))?.['progress'] === progress
+  await until(`${id} shows its progress`, shows, PATIENT)
 }
 
 async function playResults(scene: Scene): Promise<void> {
@@ -76,7 +77,7 @@ async function playResults(scene: Scene): Promise<void> {
   assert.deepEqual(await result('dead'), { reason: 'dead' })
   assert.match(String((await caller.find('dead'))!['error']), /x the end$/)
 
-  assert.equal(await untilProgress(caller, 'long'), 'half')
+  await untilProgress(caller, 'long', 'half')
   const watching = scene.caller().call<Fields[]>('watch', { id: 'long', cancels: true })
   assert.deepEqual(await result('long'), { reason: 'cancelled' })
   const seen = (await watching).map((job) => pick(job, 'state', 'progress'))
@@ -133,14 +134,14 @@ test('results in a cluster, and through a failover', OPTIONS, async (t) => {
     const waits = scene.caller().call('results', { ids: ['late', ...ids] })
     scene.worker(2 * ids.length)
     assert.deepEqual(await caller.call('result', { id: 'done' }), { result: 'kept' })
-    for (const id of ids) await untilProgress(caller, id)
+    for (const id of ids) await untilProgress(caller, id, id)
     return { caller, waits }
   }
   const scenes = await Promise.all(drivers.map(prepare))
-  await cluster.nodes[0]!.kill()
+  await cluster.nodes[0]!.end('SIGKILL')
   await Promise.all(
     scenes.map(async ({ caller, waits }) => {
-      for (const id of ids) assert.equal(await untilProgress(caller, id), id)
+      for (const id of ids) await untilProgress(caller, id, id)
       for (const id of ids) assert.equal(await caller.call('cancelRunning', { id }), 'stopping')
       await caller.call('promote', { id: 'late' })
       assert.deepEqual(await waits, [{ result: 'late' }, ...ids.map(() => ({ reason: 'cancelled' }))])
