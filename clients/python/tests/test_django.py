@@ -266,7 +266,7 @@ def test_tasks_are_tested_without_a_server(start, listener_url):
     """)
     assert "echo faked" in output and "fail is FAILED" in output
     assert output.count("one of 1 loops, with queries on MainThread") == 2
-    assert "generator is FAILED" in output
+    assert "generator is READY" in output  # Its job stays waiting.
     assert "cleaned up" in output
     assert "a worker cannot import the task shop.tasks.say" in output
 

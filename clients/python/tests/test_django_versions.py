@@ -27,7 +27,9 @@ def test_a_supported_version_runs_each_task_once(site, version):
     assert reaches(site.queue, "fail", "dead").error == "ValueError: attempt 2"
     worker.printed("send is SUCCE")
     worker.stop()
-    assert [worker.output.count(line) for line in ("echo is SUCCE", "fail is FAILED")] == [1, 2]
+    lines = "echo is SUCCE", "fail is FAILED"
+    assert [worker.output.count(line) for line in lines] == [1, 1]
+    assert "fail is READY" in worker.output
 
 
 @pytest.mark.parametrize("version", [None, "0.9", "0.10", "0.11", "0.12"])

@@ -46,7 +46,9 @@ queue.work(stuck, around=around, processes={processes})""")
     # Of a child that had to be killed, the worker has only the place as text.
     place = "None for None" if processes and kind in KILLED else "stuck for ann"
     assert re.findall("> event: (.*)", worker.output) == [f"TimeoutError in {place}"]
-    assert re.findall("ERROR:tsq:.*: (.*)", worker.output) == ["stuck (attempt 1) has failed"]
+    assert re.findall("ERROR:tsq:.*: (.*)", worker.output) == [
+        "stuck (attempt 1) has failed, and will not run again"
+    ]
     assert "longer than max_run_time (1s)" in worker.output
     assert ", in stuck\n" in worker.output
 
@@ -133,7 +135,7 @@ def test_a_jobs_own_limit_may_be_longer_than_the_queues(url, topic, caplog):
         assert "max_run_time" in reaches(queue, "usual", "dead").error
         assert reaches(queue, "own", "finished").completed
     errors = [record.getMessage() for record in caplog.records if record.levelname == "ERROR"]
-    assert errors == [f"{topic}: usual (attempt 1) has failed"]
+    assert errors == [f"{topic}: usual (attempt 1) has failed, and will not run again"]
     assert "may run again" not in caplog.text and "lease lost" not in caplog.text
 
 
