@@ -144,7 +144,10 @@ test('results in a cluster, and through a failover', OPTIONS, async (t) => {
       for (const id of ids) await untilProgress(caller, id, id)
       for (const id of ids) assert.equal(await caller.call('cancelRunning', { id }), 'stopping')
       await caller.call('promote', { id: 'late' })
-      assert.deepEqual(await waits, [{ result: 'late' }, ...ids.map(() => ({ reason: 'cancelled' }))])
+      assert.deepEqual(await waits, [
+        { result: 'late' },
+        ...ids.map(() => ({ reason: 'cancelled' })),
+      ])
       assert.deepEqual(await caller.call('result', { id: 'done' }), { result: 'kept' })
     }),
   )

@@ -59,9 +59,7 @@ export const RECEIVED = object(
       "The channel's `max_run_time`, if it is shorter than the lease. It is then the worker's to enforce.",
     ),
     run_limit_ms: runLimit,
-    max_attempts: integer(
-      "For a job worker: the channel's `max_attempts`, if it has a limit.",
-    ),
+    max_attempts: integer("For a job worker: the channel's `max_attempts`, if it has a limit."),
     keeps_results: boolean(
       'True if the channel has `keep_results`, so that a finish should have a result.',
     ),
