@@ -400,6 +400,11 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#messages.watches?.changed(sequence)
   }
 
+  /** The messages that must not run again, and are not cancelled yet. */
+  get stopped(): Iterable<number> {
+    return this.#messages.runs?.stopped ?? []
+  }
+
   /** Undefined unless a message is watched. */
   get watches(): Watches | undefined {
     return this.#messages.watches

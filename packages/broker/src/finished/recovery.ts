@@ -3,6 +3,7 @@ import { MESSAGE_ID_BYTES, readSequence, type TopicName } from '@tsq/protocol'
 import { recordTopicName } from '../base/dead-letter-names.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { type Ending, RECORD_ENDING, RECORD_ID, RECORD_LETTER } from '../channel/finished/format.ts'
+import { Confirmation } from '../channel/leases/confirmation.ts'
 import { LogReader } from '../log/reading/log-reader.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { TopicPart } from '../topic/part.ts'
@@ -67,6 +68,9 @@ function recover(part: TopicPart, channel: ChannelLog, records: TopicLog): void 
   // The process that wrote the records may not have synced them.
   for (const sequence of settled) part.moves.add(sequence, records, from, end)
   if (settled.length > 0) channel.checkpoints.markChanged()
+  // A power cut can undo these ends until the next save, so a caller who asks for a result waits for one.
+  if (channel.settings.keepResults)
+    for (const sequence of settled) channel.leases.awaitEnd(sequence, true, new Confirmation())
 }
 
 /** The channel's messages that have a readable record from `from` on, with their endings. */

@@ -206,6 +206,7 @@ export function moveTo(start: ResolvedPosition, topic: PartState, channel: Chann
   const { releasedSequence } = channel.view()
   const source = start.sourceChannel && channels.get(start.sourceChannel)
   if (source === channel) return
+  topic.removals.omitStopped(channel)
   if (source === undefined) {
     log.addGapsToHoles()
     const from = Math.max(start.sequenceIn(topic), log.firstSequence)

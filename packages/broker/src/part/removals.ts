@@ -135,9 +135,23 @@ export class Removals {
     return count
   }
 
-  /** Removes the omitted messages from a channel that has just been moved. */
+  /** Must be called before a channel forgets its messages in flight, and with them its stops. */
+  omitStopped(channel: ChannelLog): void {
+    for (const sequence of channel.stopped) {
+      this.omit(sequence)
+      this.isUrgent = true
+    }
+  }
+
+  /** Removes the omitted messages from a channel that has just been moved, and those that another channel is stopping. */
   omitFrom(channel: ChannelLog): void {
     for (const sequences of this.#pendingIn(channel, Infinity)) channel.admin.omit(sequences)
+    for (const { stopped } of this.#part.channels.values()) {
+      for (const sequence of stopped) {
+        channel.admin.scanBelow(sequence + 1)
+        channel.admin.omit([sequence])
+      }
+    }
   }
 
   *#pendingIn(channel: ChannelLog, end: number): Iterable<number[]> {

@@ -1,9 +1,10 @@
 // Lists a channel's messages in the order of the log, a page at a time. Unlike the order of
 // delivery, that order never changes, so a page can begin at any message at no extra cost.
 
-import { frameBytesAt } from '@tsq/protocol'
+import { frameBytesAt, isRecordTopic } from '@tsq/protocol'
 
 import type { ChannelLog } from '../channel/channel-log.ts'
+import { splitRecord } from '../channel/finished/format.ts'
 import type { ChannelView } from '../channel/interfaces.ts'
 import { DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from '../window/cells.ts'
 import { DeadLetterFilter, type Where } from './filter.ts'
@@ -185,7 +186,7 @@ class LogSearch {
     if (found.kind === 'gap' && found.error !== undefined) throw found.error
     if (found.kind === 'gap') return found.next
     this.#work += frameBytesAt(found.bytes, found.start)
-    return found
+    return isRecordTopic(this.#part.name) ? splitRecord(found).frame : found
   }
 
   #match(sequence: number, frame: FoundFrame): Listed | undefined {

@@ -8,6 +8,7 @@ import {
   HEADERS_AT,
 } from '@tsq/protocol'
 
+import { splitRecord } from '../channel/finished/format.ts'
 import type { ChannelView } from '../channel/interfaces.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
 import { DUE, IN_FLIGHT, SETTLED } from '../window/cells.ts'
@@ -19,6 +20,8 @@ import type { FoundFrame } from '../log/reading/found-frame.ts'
 import { type Found, LogReader } from '../log/reading/log-reader.ts'
 
 export interface PeekLimits {
+  /** Whether the messages are finished records, whose results are no part of their bodies. */
+  readonly areRecords?: boolean
   /** The maximum number of messages. */
   readonly limit: number
   /** Each body is truncated to this size. */
@@ -210,7 +213,9 @@ class PeekRequest {
   }
 
   take(found: FoundFrame, listed: Listed, client: string | undefined): void {
-    const { message, bytes } = showMessage(found, listed, client, this.#limits.maxBytes)
+    const { areRecords, maxBytes } = this.#limits
+    const frame = areRecords ? splitRecord(found).frame : found
+    const { message, bytes } = showMessage(frame, listed, client, maxBytes)
     this.#messages.push(message)
     this.#bytes += bytes
   }

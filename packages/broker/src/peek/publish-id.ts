@@ -5,9 +5,11 @@ import {
   extensionBytesAt,
   frameBytesAt,
   HEADERS_AT,
+  isRecordTopic,
   MESSAGE_BODY_OFFSET,
 } from '@tsq/protocol'
 
+import { splitRecord } from '../channel/finished/format.ts'
 import { idFormsOf } from './filter.ts'
 import { checkedSequenceOf } from '../history/positions.ts'
 import type { TopicPart } from '../topic/part.ts'
@@ -74,7 +76,7 @@ export function readContent(
     const sequence = checkedSequenceOf(part, id)
     const frame = sequence === undefined ? undefined : frameOf(part, sequence)
     if (frame === undefined) continue
-    const { bytes, start, hasHeaders } = frame
+    const { bytes, start, hasHeaders } = isRecordTopic(part.name) ? splitRecord(frame).frame : frame
     const at = start + MESSAGE_BODY_OFFSET
     const body = hasHeaders ? at + extensionBytesAt(bytes, at) : at
     return {

@@ -17,6 +17,7 @@ export class WatchedMessage {
   readonly #part: TopicPart
   readonly #channel: ChannelLog
   readonly #sequence: number
+  readonly #timesMoved: number
   /** Ends the watch. */
   readonly close: () => void
 
@@ -44,12 +45,19 @@ export class WatchedMessage {
     this.#part = part
     this.#channel = channel
     this.#sequence = sequence
+    this.#timesMoved = part.timesMoved
     this.close = channel.watch(sequence, listener)
   }
 
-  /** Whether the log has left this node, or the channel was deleted. No change is reported after that. */
+  /** Whether the log has left this node or become a partition, or the channel was deleted. No change is reported after that. */
   get isGone(): boolean {
-    return this.#channel.isExiting || this.#part.isExiting
+    const part = this.#part
+    return this.#channel.isExiting || part.isExiting || part.timesMoved !== this.#timesMoved
+  }
+
+  /** Whether what is written now reaches the replica stream, but perhaps not this node's disk. */
+  get isOnlyReplicated(): boolean {
+    return this.#part.isReplicated && this.#part.log.failure !== undefined
   }
 
   /** Whether the message is known to be pending, without reading it. */
@@ -65,13 +73,13 @@ export class WatchedMessage {
   /**
    * Resolves to whether the end of the message is as durable as a publish.
    *
-   * @param isRecent whether the listener has been told of an ending. The log itself knows only of the
+   * @param mayBeUnsaved whether to save the channel in any case. The log itself knows only of the
    * unsaved ends that a lease's response has caused.
    */
-  confirmEnd(isRecent: boolean): Promise<boolean> {
+  confirmEnd(mayBeUnsaved: boolean): Promise<boolean> {
     const confirmation = new Confirmation()
     const { leases, admin } = this.#channel
-    leases.awaitEnd(this.#sequence, isRecent || admin.isDying(this.#sequence), confirmation)
+    leases.awaitEnd(this.#sequence, mayBeUnsaved || admin.isDying(this.#sequence), confirmation)
     return new Promise((resolve) => confirmation.wait(SAVE_AT_ONCE, resolve))
   }
 }

@@ -9,6 +9,7 @@ import {
   type Topic,
 } from '@tsq/broker'
 import { goJson, HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
+import { isRecordTopic } from '@tsq/protocol'
 
 import { clientName } from '../jobs/host.ts'
 import type { HttpHost } from './host.ts'
@@ -64,7 +65,8 @@ export function withHeadersJson({
 async function peekMessages(nsqd: HttpHost, request: HttpRequest): Promise<Peeked> {
   const { topic, channel } = targetOf(nsqd, request)
   const state = params.state(request)
-  const limits = { limit: params.limit(request), maxBytes: params.max_bytes(request) }
+  const areRecords = isRecordTopic(topic.name)
+  const limits = { limit: params.limit(request), maxBytes: params.max_bytes(request), areRecords }
   if (channel === undefined) {
     if (state !== 'waiting') return { messages: [], complete: true }
     const parts = topic.partsOldestFirst

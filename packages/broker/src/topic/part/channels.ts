@@ -134,6 +134,7 @@ export class PartChannels {
 
   empty(channel: ChannelLog): void {
     const part = this.#part
+    part.removals.omitStopped(channel)
     freeDiscardedIds(part, channel, () => {
       channel.admin.empty()
       channel.saves.confirmedEnd = part.log.endSequence

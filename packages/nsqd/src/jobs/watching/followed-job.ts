@@ -12,6 +12,8 @@ import type { NodeWatch, Tell } from './watcher.ts'
 const MOVED = unknown('INCOMPLETE', 'the job is no longer on this node', false)
 const UNSAVED = unknown('NOT_SAVED', 'the job has ended, but that is not durable yet', false)
 
+const UNWRITTEN = unknown('INCOMPLETE', "this nsqd's disk has not taken the job's record", false)
+
 export class FollowedJob implements MessageListener {
   readonly onlyEnd: boolean
   readonly #host: JobHost
@@ -79,8 +81,8 @@ export class FollowedJob implements MessageListener {
     const wasPending = message?.isPending === true
     if (wasPending && this.onlyEnd) return keepResults ? undefined : endOf(this.#watch, false)
     // An end is told only once no crash can undo it, since the job could then end differently.
-    if (!wasPending && (await message?.confirmEnd(this.#ending !== undefined)) === false)
-      return UNSAVED
+    const isRemoved = this.#ending !== undefined
+    if (!wasPending && (await message?.confirmEnd(isRemoved)) === false) return UNSAVED
     const find = { op: 'find', topic: name, channel, message_id: messageId, max_bytes: 1 } as const
     const reply = await runLocally(host, find)
     if (message?.isGone) return MOVED
@@ -92,6 +94,12 @@ export class FollowedJob implements MessageListener {
     }
     if (wasPending) return void (this.#hasChanged = true)
     if (message === undefined && job === undefined) return MOVED
+    // Only a lease's finish brings a result. Any other end may be unsaved, also one from before the watch.
+    const isSaved = isRemoved || (job?.result_json ?? job?.result_error) !== undefined
+    if (!isSaved && (await message?.confirmEnd(true)) === false) return UNSAVED
+    // A replica stream takes a record that the disk refuses, so the log's next owner may have it.
+    const lacksRecord = keepResults && job?.state === 'finished' && job.finished === undefined
+    if (lacksRecord && message?.isOnlyReplicated === true) return UNWRITTEN
     return endOf(this.#watch, keepResults, this.#withEnding(job))
   }
 
