@@ -38,6 +38,7 @@ import { checkOutboxJobs } from './parts/outbox-jobs.ts'
 import { checkOutboxOptions } from './parts/outbox-options.ts'
 import { checkOutbox } from './parts/outbox.ts'
 import { checkPadding } from './parts/padding.ts'
+import { checkResults } from './parts/results.ts'
 import { checkRemovals } from './parts/removals.ts'
 import { checkReplayState } from './parts/replay-state.ts'
 import { checkScheduleIds } from './parts/schedule-ids.ts'
@@ -190,6 +191,7 @@ const CHECKS: Record<string, (folder: string, release: string) => Promise<void> 
   padding: checkPadding,
   removals: checkRemovals,
   'replay-state': checkReplayState,
+  results: checkResults,
   'schedule-ids': checkScheduleIds,
   'schedule-runs': checkScheduleRuns,
   schedules: checkSchedules,

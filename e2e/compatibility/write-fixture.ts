@@ -48,6 +48,7 @@ import { writeOutboxJobs } from './parts/outbox-jobs.ts'
 import { writeOutboxOptions } from './parts/outbox-options.ts'
 import { writeOutbox } from './parts/outbox.ts'
 import { writePadding } from './parts/padding.ts'
+import { writeResults } from './parts/results.ts'
 import { writeRemovals } from './parts/removals.ts'
 import { writeReplayState } from './parts/replay-state.ts'
 import { writeReplicatedConfirmations } from './parts/replicated-confirmations.ts'
@@ -313,6 +314,10 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   changes: [
     existsSync(path.join(release, 'packages/broker/src/dedupe/change-records.ts')),
     (into) => writeChanges(release, into),
+  ],
+  results: [
+    existsSync(path.join(release, 'packages/broker/src/topic/stopping.ts')),
+    (into) => writeResults(release, into),
   ],
 }
 

@@ -29,6 +29,7 @@ import { RECORD_MUTANTS } from './records.ts'
 import { REMOTE_DELIVERY_MUTANTS } from './remote-delivery.ts'
 import { FEEDS_MUTANTS } from './feeds.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
+import { RESULT_MUTANTS } from './results.ts'
 import { ROLLBACK_MUTANTS } from './rollback.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
 import { SETTING_MUTANTS } from './settings.ts'
@@ -70,6 +71,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...NUMBERED_BATCH_MUTANTS,
   ...LEASE_MUTANTS,
   ...RECEIVE_MUTANTS,
+  ...RESULT_MUTANTS,
   ...LIMIT_MUTANTS,
   ...SETTING_MUTANTS,
   ...RECORD_MUTANTS,

@@ -1,3 +1,4 @@
+import { HARSHEST_CUT } from '@tsq/broker/testing'
 import { emptyDisk } from '@tsq/cluster/testing'
 import { type HttpResponse, silentLogger, withDefaults } from '@tsq/daemon'
 
@@ -33,6 +34,7 @@ export class SimulatedMachine {
   #node: SimulatedNode | PlainNode | undefined
   #api: SimulatedApi | undefined
   #discovery: Discovery | undefined
+  #hasLostPower = false
 
   /** @param cluster supplies the time and the randomness, and NATS if the node replicates. */
   constructor(cluster: SimulatedCluster, { nodeId, host, isReplicated, lookupds }: MachineOptions) {
@@ -91,7 +93,10 @@ export class SimulatedMachine {
       adoptStoppedAfterMs,
       httpAddress: address,
     } = this.#options
-    const files = this.#node?.files.afterKill() ?? emptyDisk()
+    const left = this.#node?.files
+    const files =
+      (this.#hasLostPower ? left?.afterPowerCut(HARSHEST_CUT) : left?.afterKill()) ?? emptyDisk()
+    this.#hasLostPower = false
     return replicateTo === ''
       ? new PlainNode(cluster.timeline, cluster.random, this.#options, files)
       : cluster.add(nodeId, files, { address, msgTimeoutMs, adoptStoppedAfterMs, maxSkewMs: 10 })
@@ -115,6 +120,12 @@ export class SimulatedMachine {
   /** nsqlookupd lists the node until {@link leaveDiscovery}, as it does when a whole machine fails. */
   kill(): void {
     this.#node!.kill()
+  }
+
+  /** Like {@link kill}, and nothing that was not synced survives. */
+  cutPower(): void {
+    this.kill()
+    this.#hasLostPower = true
   }
 
   async leaveDiscovery(): Promise<void> {

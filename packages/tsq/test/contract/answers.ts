@@ -17,6 +17,9 @@ export interface Seen {
   readonly error?: string | undefined
   readonly hasRecord?: boolean | undefined
   readonly channel?: string | undefined
+  readonly result?: unknown
+  readonly progress?: unknown
+  readonly stopping?: boolean | undefined
 }
 
 export interface Answer {
@@ -36,9 +39,10 @@ export function publishIdOf(id: string | undefined): string | undefined {
 }
 
 export function seenOf(job: FoundJob<Data>): Seen {
-  const { id, key, data, state, attempts, outcome, error, finished } = job
+  const { id, key, data, state, attempts, outcome, error, finished, result, progress } = job
   const hasRecord = finished !== undefined
-  return { id: publishIdOf(id), key, data, state, attempts, outcome, error, hasRecord }
+  const reports = { result, progress, stopping: job.stopping }
+  return { id: publishIdOf(id), key, data, state, attempts, outcome, error, hasRecord, ...reports }
 }
 
 export function failureOf(error: unknown): Answer {

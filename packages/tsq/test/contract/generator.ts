@@ -7,6 +7,7 @@ import type { SettingsChange } from '@tsq/admin/api'
 import { Random } from '@tsq/testing'
 
 import { withFilters } from './filters.ts'
+import { withResults } from './results.ts'
 import { type Data, MAIN_CHANNEL, type NewMessage, type Script, type Step } from './script.ts'
 
 const IDS = ['a', 'b', 'c', 'd', 'e', 'f']
@@ -18,7 +19,7 @@ const STEPS = 32
 type Choice = readonly [weight: number, draw: () => Step | Step[]]
 
 export function scriptOf(seed: number): Script {
-  return withFilters(new Generator(seed).script())
+  return withResults(withFilters(new Generator(seed).script()))
 }
 
 class Generator {

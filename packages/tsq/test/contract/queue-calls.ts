@@ -1,6 +1,6 @@
 // Makes a script's calls of `Queue`.
 
-import { type AddOptions, type Job, Queue, type QueueWorker } from '@tsq/queue'
+import { type AddOptions, type Job, JobResultError, Queue, type QueueWorker } from '@tsq/queue'
 
 import { type Answer, publishIdOf, type Seen, seenOf } from './answers.ts'
 import type { Data, NewMessage, QueueCall, Script, Step } from './script.ts'
@@ -9,6 +9,9 @@ import type { Setup } from './setup.ts'
 export const DELAY_MS = 5 * 3_600_000
 /** More than a script has messages, even if it is divided among the nodes. */
 export const CONCURRENCY = 150
+
+/** Long enough for a job that has ended, on any setup. */
+const RESULT_MS = 3_000
 
 interface RunningJobs {
   readonly worker: QueueWorker
@@ -58,6 +61,12 @@ export class QueueCalls {
         const changes = data === undefined ? { delay: isDelayed ? DELAY_MS : 0 } : { data }
         return { value: await queue.update(id, changes) }
       }
+      case 'result':
+        return { value: await queue.result(call.id, { timeout: RESULT_MS }).catch(reasonOf) }
+      case 'watch':
+        return firstChangeOf(queue, call.id)
+      case 'stop':
+        return this.#stop(queue, call.id)
       case 'cancel':
       case 'promote':
       case 'retry':
@@ -105,6 +114,13 @@ export class QueueCalls {
     return {}
   }
 
+  async #stop(queue: Queue<Data>, id: string): Promise<Answer> {
+    const value = await queue.cancel(id, { running: true })
+    // Until the handler knows, it could still complete the job.
+    if (value === 'stopping') await this.#setup.quiet(() => 0)
+    return { value }
+  }
+
   #keyOf({ key }: { readonly key: string }): string | undefined {
     return this.#script.orderBy === 'key' ? key : undefined
   }
@@ -117,11 +133,16 @@ export class QueueCalls {
     const delivered: Seen[] = []
     let end!: () => void
     const ended = new Promise<void>((resolve) => (end = resolve))
-    const handler = async ({ id, key, data, attempts, deadLetter }: Job<Data>): Promise<void> => {
+    const hasReports = 'keep_results' in this.#script.settings
+    const handler = async (job: Job<Data>): Promise<unknown> => {
+      const { id, key, data, attempts, deadLetter } = job
       delivered.push({ id: publishIdOf(id), key, data, attempts })
+      if (hasReports) void job.updateProgress({ began: data.n })
       if (keepsRunning) await ended
+      if (hasReports) job.signal.throwIfAborted()
       if (data.does === 'throw') throw new Error('failed')
       if (data.does === 'reject') deadLetter('rejected')
+      return hasReports ? { of: data.n } : undefined
     }
     const worker = queue.work(handler, { concurrency: CONCURRENCY })
     await this.#setup.quiet(() => delivered.length)
@@ -143,6 +164,23 @@ export class QueueCalls {
   async close(): Promise<void> {
     await this.#endJobs()
     await Promise.all(this.#instances.map((queue) => queue.close()))
+  }
+}
+
+function reasonOf(error: unknown): string {
+  if (error instanceof JobResultError) return error.reason
+  throw error
+}
+
+async function firstChangeOf(queue: Queue<Data>, id: string): Promise<Answer> {
+  const changes = queue.watch(id)[Symbol.asyncIterator]()
+  try {
+    const { state, progress, stopping, result } = (await changes.next()).value!
+    return { value: { state, progress, stopping, result } }
+  } catch (error) {
+    return { value: reasonOf(error) }
+  } finally {
+    await changes.return?.()
   }
 }
 

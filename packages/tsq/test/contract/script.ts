@@ -31,6 +31,8 @@ export type QueueCall =
   | { call: 'add'; message: NewMessage }
   | { call: 'addBulk'; messages: NewMessage[] }
   | { call: 'find' | 'cancel' | 'promote' | 'retry' | 'drop' | 'rerun'; id: string }
+  /** `stop` is `cancel` with `running`. `result` and `watch` give up on a job that is pending. */
+  | { call: 'result' | 'watch' | 'stop'; id: string }
   | { call: 'update'; id: string; data?: Data | undefined; isDelayed?: boolean | undefined }
   | { call: 'list'; state: ListOptions['state']; limit: number; key?: string | undefined }
   | { call: 'counts' | 'pause' | 'resume' | 'isPaused' | 'hold' | 'endHold' }
@@ -54,10 +56,10 @@ export type TopicCall =
 
 /**
  * One node ends, and stays away until `nodeUp`. A setup with a single node starts it again at once.
- * After `fail`, unlike `kill`, nsqlookupd still lists the node.
+ * After `fail`, unlike `kill`, nsqlookupd still lists the node. `power` also loses what was not synced.
  */
 export type Fault =
-  | { call: 'nodeDown'; node: number; how: 'stop' | 'kill' | 'fail' }
+  | { call: 'nodeDown'; node: number; how: 'stop' | 'kill' | 'fail' | 'power' }
   | { call: 'nodeUp' }
 
 /** A single node becomes one of three, and its log a partition. A node may be killed on the way. */

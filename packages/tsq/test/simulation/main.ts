@@ -10,6 +10,7 @@ import { runLeaseScenario } from './leases/scenario.ts'
 import { runLongJobsScenario } from './partitioned/long-jobs.ts'
 import { runPartitionedScenario } from './partitioned/scenario.ts'
 import { runQueueScenario } from './queue/scenario.ts'
+import { runResultsScenario } from './results/scenario.ts'
 import { type Outcome, runScenario } from './scenario.ts'
 
 const KINDS: Record<string, (seed: number) => Promise<Outcome>> = {
@@ -20,6 +21,7 @@ const KINDS: Record<string, (seed: number) => Promise<Outcome>> = {
   guarantees: runGuaranteeScenario,
   blocks: runBlockScenario,
   queue: runQueueScenario,
+  results: runResultsScenario,
   // The ordinary scenario has batches, loops and every way to close.
   leases: (seed) => (seed % 4 === 0 ? runScenario(seed, true) : runLeaseScenario(seed)),
 }

@@ -131,6 +131,7 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
     if (fault.call === 'nodeUp') return
     const machine = (this.#down = this.#machines[fault.node % this.#machines.length]!)
     if (fault.how === 'stop') await machine.stop()
+    else if (fault.how === 'power') machine.cutPower()
     else machine.kill()
     if (fault.how === 'kill') await machine.leaveDiscovery()
     if (this.layout === 'one node') await this.#startAgain()
@@ -138,7 +139,7 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
   }
 
   /** As the guide says: the node restarts with replication beside two new ones, and then the topic grows. */
-  async grow({ partitions, kill }: Growing): Promise<void> {
+  async grow({ partitions, kill }: Growing, hasCallers = false): Promise<void> {
     const { cluster, loop, network } = this.#process
     const machines = this.#machines
     await machines[0]!.stop()
@@ -151,7 +152,9 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
       network.servers.set(host, network.servers.get(machines[0]!.host)!)
     }
     this.layout = 'partitioned'
-    await Promise.all(machines.map((machine) => machine.start()))
+    // A new node that has never heard of the first one answers that its jobs do not exist.
+    if (hasCallers) await machines[0]!.start().then(() => loop.sleep(QUIET_MS))
+    await Promise.all(machines.slice(hasCallers ? 1 : 0).map((machine) => machine.start()))
     await loop.sleep(RECOVERY_MS)
     const target = `/topic/grow?topic=${this.topic}&partitions=${partitions}`
     if (kill !== undefined) {

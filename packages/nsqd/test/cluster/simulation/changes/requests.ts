@@ -35,6 +35,7 @@ const LEFT_OUT: Record<string, RegExp> = {
   'is one of the situations': /^\/topic\/grow$/,
   'takes no ids, and is otherwise /pub': /^\/mpub$/,
   'starts or renews a lease, which a failover may end': /^\/(?:receive|extend)$/,
+  'stores nothing': /^\/(?:progress|watch)$/,
   'has a simulation of its own': /^\/(?:schedule|stranded|calls)/,
 }
 

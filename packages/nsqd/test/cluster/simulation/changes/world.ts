@@ -40,8 +40,13 @@ export class World {
     this.cluster = cluster
   }
 
+  /** A cluster without the queue. */
+  static async empty(seed: number): Promise<World> {
+    return new World(await SimulatedCluster.start(seed))
+  }
+
   static async start(seed: number, isPartitioned: boolean): Promise<World> {
-    const world = new World(await SimulatedCluster.start(seed))
+    const world = await World.empty(seed)
     const settings = { max_attempts: 5, keep_finished: '1h' }
     const defaults = { partitions: isPartitioned ? 1 : 0 }
     const line = `PUT /channel/declare?${QUEUE}&queue=true`
