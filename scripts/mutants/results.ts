@@ -34,7 +34,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
     caughtBy: WAITS,
   },
   {
-    name: 'results: a wait hangs when its channel is emptied',
+    name: 'results: a wait hangs when its job finishes',
     file: `${BROKER}/channel/runs/watches.js`,
     text: 'for (const listener of listeners)\n            listener.changed(ending)',
     replacement:
@@ -42,7 +42,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
     caughtBy: WAITS,
   },
   {
-    name: 'results: a wait hangs when max_depth discards its job',
+    name: 'results: a wait hangs when only a count tells of the end of its job',
     file: `${BROKER}/channel/runs/watches.js`,
     text: 'this.#hasUnnamedEnds = true',
     replacement: 'this.#hasUnnamedEnds = false',
