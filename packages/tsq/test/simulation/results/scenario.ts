@@ -87,8 +87,11 @@ class Scenario {
     }
     let hasEnded = false
     void Promise.all(this.#waits).then(() => (hasEnded = true))
-    for (let ms = 0; ms < SETTLE_MS && !hasEnded; ms += 1_000) await loop.sleep(1_000)
-    history.check(hasEnded, 'a wait ends', String(plans.findIndex(({ waiting }) => waiting)))
+    for (let ms = 0; ms < SETTLE_MS; ms += 1_000) {
+      if (hasEnded) break
+      await loop.sleep(1_000)
+    }
+    history.check(hasEnded, 'a wait ends', plans.find(({ waiting }) => waiting !== undefined)?.id)
     if (hasEnded) {
       await this.#disturb()
       await Promise.all(plans.map((plan) => this.#ask(plan)))
@@ -155,7 +158,8 @@ class Scenario {
     const endMs = loop.now() + PROGRESS_MS
     for (const plan of ledger.plans) {
       const run = ledger.activeRunOf(plan)
-      while (run !== undefined && run === ledger.activeRunOf(plan)) {
+      if (run === undefined) continue
+      while (run === ledger.activeRunOf(plan)) {
         const progress = (await this.#caller.find(plan.id))?.progress as Report | undefined
         if (progress?.run === run.number) break
         if (loop.now() > endMs) return ledger.history.check(false, 'progress is back', plan.id)

@@ -18,7 +18,7 @@ interface Event {
   readonly settings?: object
   /** What a wait is told, if that is not `cancelled`. */
   readonly answer?: string
-  happen(stage: Stage, token: string): unknown
+  readonly happen: (stage: Stage, token: string) => unknown
 }
 
 const post = ({ client }: Stage, line: string): Promise<unknown> => client.must(`POST ${line}`)

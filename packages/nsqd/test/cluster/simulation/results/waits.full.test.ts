@@ -14,7 +14,7 @@ interface Ending {
   /** Made before the job is added. */
   readonly before?: string
   readonly answer: string
-  end(stage: Stage): Promise<unknown>
+  readonly end: (stage: Stage) => Promise<unknown>
 }
 
 const post =
