@@ -1,5 +1,7 @@
 // A message as a handler or a listener sees it.
 
+import { setImmediate } from 'node:timers/promises'
+
 import type { Message } from '@tsq/client'
 import { guard, type Signature, checkCall } from '@tsq/protocol/calls'
 
@@ -19,7 +21,11 @@ const HOLD_LEAD_MS = 1_000
 /** The shortest delay of a requeue, because nsqd reads a delay of 0 as the queue's `retry`. */
 const MIN_DELAY_MS = 1
 const RESOLVED = Promise.resolve()
+/** How long a loop that awaits only `updateProgress` may keep the event loop from renewals and cancellations. */
+const TIME_SLICE_MS = 20
 const INSPECT = Symbol.for('nodejs.util.inspect.custom')
+
+let yieldedAtMs = 0
 
 /** What a job needs of its worker. */
 export interface JobHost {
@@ -132,12 +138,17 @@ export class MessageJob<Data> implements Job<Data> {
     return checking(JOB_CALLS.updateProgress, (progress) => {
       const json = reportText('progress', progress)
       const { heldLease, hasResponded } = this.#message
-      if (hasResponded) return RESOLVED
-      if (heldLease === undefined) refuse('job.updateProgress needs leases; omit leases: false')
-      heldLease.reportProgress(json)
-      return RESOLVED
+      if (heldLease === undefined && !hasResponded)
+        refuse('job.updateProgress needs leases; omit leases: false')
+      if (!hasResponded) heldLease!.reportProgress(json)
+      return performance.now() - yieldedAtMs < TIME_SLICE_MS ? RESOLVED : yieldToEventLoop()
     })
   }
+}
+
+async function yieldToEventLoop(): Promise<void> {
+  await setImmediate()
+  yieldedAtMs = performance.now()
 }
 
 /** Makes a function of one argument refuse further ones. */

@@ -338,7 +338,8 @@ export interface Job<Data = unknown> {
   readonly holdQueue: (delay: Duration | Date) => Promise<void>
   /**
    * Reports any JSON value of up to 4 KiB to `watch()` and `find()`. Only the latest value counts, so it
-   * may be called in a tight loop. It does not wait for nsqd, and throws at once for an invalid value.
+   * may be called in a tight loop. It does not wait for nsqd, but lets the event loop run now and then. It
+   * throws at once for an invalid value.
    */
   readonly updateProgress: (progress: unknown) => Promise<void>
 }

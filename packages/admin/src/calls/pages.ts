@@ -89,6 +89,7 @@ export class NodePages {
       const job = first.pop()!
       merged.push(job)
       bytes += (job.body ?? job.body_base64 ?? '').length
+      bytes += (job.result_json ?? job.progress_json ?? '').length
     }
     return merged
   }

@@ -405,6 +405,10 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     return this.#messages.runs?.stopped ?? []
   }
 
+  isStopped(sequence: number): boolean {
+    return this.#messages.runs?.stopped.has(sequence) === true
+  }
+
   /** Undefined unless a message is watched. */
   get watches(): Watches | undefined {
     return this.#messages.watches

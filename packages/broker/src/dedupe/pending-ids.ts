@@ -253,6 +253,16 @@ export class PendingIds {
     return false
   }
 
+  /** Whether a running message is cancelled in every channel that has it pending. */
+  isStopping(sequence: number): boolean {
+    const { channels, isEphemeral } = this.part
+    for (const channel of channels.values()) {
+      if (channel.isEphemeral && !isEphemeral) continue
+      if (channel.admin.isPending(sequence) && !channel.isStopped(sequence)) return false
+    }
+    return true
+  }
+
   /** The channels that have a message in flight. */
   channelsRunning(sequence: number): ChannelName[] {
     const channels = [...this.part.channels.values()]

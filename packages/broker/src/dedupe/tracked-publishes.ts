@@ -5,6 +5,7 @@ import { type ChannelName, HEADERS_LENGTH_BYTES, readSequence } from '@tsq/proto
 import type { JsonValue } from '../json/json-value.ts'
 import type { Range } from '../log/holes.ts'
 import { diskFailure, type ReplaceResult, TopicFull } from '../log/outcomes.ts'
+import { asReplacementAfter } from './after-stop.ts'
 import {
   AFTER,
   CANCEL,
@@ -141,6 +142,11 @@ export class TrackedPublishes {
     this.#gatherFacts(id, source, headers, body, flags)
 
     const decision = decide(facts)
+    if (decision === 'duplicate of pending' && hasHeaders && this.#followsStop(id)) {
+      const replacement = asReplacementAfter(source, start, end, facts.earlier)
+      if (replacement !== undefined)
+        return this.publish(replacement, 0, replacement.length, delayMs, flags)
+    }
     switch (decision) {
       case 'repeated':
         if (facts.action === 'add') this.firstAttempt = facts.applied
@@ -225,6 +231,14 @@ export class TrackedPublishes {
       const expected = readSequence(source, EXPECTS.start, owner.part.idPrefixes, earlier)
       facts.expectation = earlier > 0 && expected === earlier ? 'met' : 'unmet'
     }
+  }
+
+  /** Whether the only pending message with the id is stopping. A replacement would remove those of other keys too. */
+  #followsStop({ bytes, start, end }: JsonValue): boolean {
+    const { pending } = this
+    const { earlier, isRunning } = this.#facts
+    if (!isRunning || !pending.isStopping(earlier)) return false
+    return pending.pairs === undefined || pending.findAll(bytes, start, end).length === 1
   }
 
   /** Returns the pending message with an id, or 0, and sets {@link #owner} and {@link #others}. */

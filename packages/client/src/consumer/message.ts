@@ -140,6 +140,12 @@ export class Message<Data = unknown> {
    */
   declare result?: HandlerResult
   /**
+   * Whether the handler of a cancelled job has returned a value, and so has done its work anyway.
+   *
+   * @internal
+   */
+  declare hasCompleted?: true
+  /**
    * Whether it was requeued without using an attempt.
    *
    * @internal
@@ -442,7 +448,7 @@ export class Message<Data = unknown> {
     if (this.hasResponded || this.isAutoResponseDisabled) return
     // Send no FIN or REQ after an abort. The work is not done, and a response might hit the
     // message's next delivery.
-    if (this.watcher?.signal.aborted === true) {
+    if (this.watcher?.signal.aborted === true && this.hasCompleted !== true) {
       this.drop()
     } else if (error === undefined) {
       this.finish()

@@ -17,6 +17,7 @@ import { writeRoutes } from './write-routes.ts'
 const PARAMETERS: Readonly<Record<string, readonly string[]>> = {
   '/lookup': ['topic'],
   '/channels': ['topic'],
+  '/nodes': ['only_topic'],
   '/topic/create': ['topic'],
   // The others are for an nsqd that serves as nsqlookupd. Admin cannot tell the two apart.
   '/topic/delete': ['topic', 'cluster', 'request_id'],

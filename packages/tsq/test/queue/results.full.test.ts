@@ -216,13 +216,13 @@ test('a progress that is too large or no JSON throws, also in a test job', () =>
 
 const REACTIONS: Record<string, (job: Job) => unknown> = {
   throws: ({ signal }) => signal.throwIfAborted(),
-  returns: () => 'half of it',
+  'returns nothing': () => undefined,
   'gives up': (job) => job.deadLetter('stopped'),
   postpones: (job) => job.postpone(0),
 }
 
 for (const [name, react] of Object.entries(REACTIONS)) {
-  test(`a stopped job whose handler ${name} is cancelled, and keeps its key and id until then`, async (t) => {
+  test(`a stopped job whose handler ${name} is cancelled, and keeps its key until then`, async (t) => {
     const { open, reports } = await setUp(t)
     const caller = open({ ...KEPT, retry: '0s', orderBy: 'key' })
     const [aborted, mayEnd] = [gate(), gate()]
@@ -244,7 +244,6 @@ for (const [name, react] of Object.entries(REACTIONS)) {
     assert.equal(await caller.cancel('a', { running: true }), 'stopping')
     await aborted.opened
     assert.equal((await caller.find('a'))!.stopping, true)
-    assert.equal((await caller.add(1, { id: 'a', key: 'k', reuseId: true })).status, 'duplicate')
     assert.deepEqual(runs, ['a'])
     mayEnd.open()
     await assert.rejects(caller.result('a'), because('cancelled'))
@@ -266,6 +265,80 @@ test('a stopped job whose handler completes is finished', async (t) => {
   mayEnd.open()
   assert.equal(await queue.result('a'), 'whole')
   assert.equal(await queue.cancel('a', { running: true }), 'finished')
+})
+
+for (const keepResults of [true, false]) {
+  test(`a handler that returns a value after its signal has aborted has completed, with keepResults: ${keepResults}`, async (t) => {
+    const { open } = await setUp(t)
+    const queue = open({ keepResults, keepFinished: '1h' })
+    queue.work(({ signal }) => once(signal, 'abort').then(() => ({ committed: 7 })))
+    await queue.add(1, { id: 'a' })
+    await started(queue, 'a')
+    await queue.cancel('a', { running: true })
+    const { state, result } = (await all(queue.watch('a'))).at(-1)!
+    assert.deepEqual([state, result], ['finished', keepResults ? { committed: 7 } : undefined])
+  })
+}
+
+test('a loop that awaits only updateProgress sees its cancellation', async (t) => {
+  const { open } = await setUp(t)
+  const queue = open(KEPT)
+  queue.work(async ({ signal, updateProgress }) => {
+    for (
+      const endMs = performance.now() + 10_000;
+      performance.now() < endMs;
+      await updateProgress(1)
+    )
+      signal.throwIfAborted()
+  })
+  await queue.add(1, { id: 'a' })
+  await started(queue, 'a')
+  assert.equal(await queue.cancel('a', { running: true }), 'stopping')
+  await assert.rejects(queue.result('a'), because('cancelled'))
+})
+
+for (const [orderBy, key, returned] of [
+  [undefined],
+  ['key', 'k'],
+  [undefined, undefined, 'whole'],
+] as const) {
+  test(`the id of a stopping job can be added again, and runs after it: ${orderBy ?? returned ?? 'plain'}`, async (t) => {
+    const { open, reports } = await setUp(t)
+    const queue = open<number>({ ...KEPT, orderBy })
+    const [aborted, mayEnd] = [gate(), gate()]
+    const steps: string[] = []
+    const handle = async ({ data, signal }: Job<number>) => {
+      steps.push(`start ${data}`)
+      if (data > 1) return data
+      await once(signal, 'abort')
+      aborted.open()
+      await mayEnd.opened
+      steps.push('end 1')
+      return returned
+    }
+    queue.work(handle, { concurrency: 2 })
+    const add = async (data: number) => (await queue.add(data, { id: 'a', key })).status
+    await add(1)
+    await started(queue, 'a')
+    assert.equal(await add(2), 'duplicate')
+    const first = queue.result('a').catch(({ reason }: { reason: unknown }) => reason)
+    await queue.cancel('a', { running: true })
+    assert.deepEqual([await add(3), await add(4)], ['added', 'duplicate'])
+    await aborted.opened
+    mayEnd.open()
+    assert.deepEqual([await first, await queue.result('a')], [returned ?? 'cancelled', 3])
+    assert.deepEqual([steps, reports], [['start 1', 'end 1', 'start 3'], []])
+  })
+}
+
+test('the results of a page count towards its size', async (t) => {
+  const { open } = await setUp(t)
+  const queue = open(KEPT)
+  queue.work(() => 'x'.repeat(1_000_000))
+  for (let i = 0; i < 20; i++) await queue.result((await queue.add(i)).id)
+  const page = await queue.list({ state: 'finished' })
+  const rest = await queue.list({ state: 'finished', after: page.next })
+  assert.deepEqual([page.jobs.length, rest.jobs.length], [17, 3])
 })
 
 test('failed and dead say whether the job will run again', async (t) => {

@@ -116,7 +116,7 @@ export async function listMessages(
       const body = next.messages[next.taken++]!
       const message = messageOf(body, next.holder, state)
       messages.push(message)
-      bytes += message.body.length
+      bytes += message.body.length + (message.resultJson ?? message.progressJson ?? '').length
       cursor.advance(scopeOf(next.node), body.id)
     }
     for (const { node, last, taken, messages: all } of sources)

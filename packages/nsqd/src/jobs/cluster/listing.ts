@@ -62,6 +62,7 @@ export async function listJobs(clock: Clock, nodes: Nodes, call: ListCall): Prom
       const { position, job } = next.entries[next.taken++]!
       jobs.push(next.node === undefined ? job : { ...job, node: next.node })
       bytes += Math.min(job.body_bytes ?? 0, max_bytes) + (job.headers_json?.length ?? 0)
+      bytes += (job.result_json ?? job.progress_json ?? '').length
       advance(position)
     }
     for (const { last, taken, entries } of sources)
