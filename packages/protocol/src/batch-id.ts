@@ -44,7 +44,7 @@ export function writeIdIndex(bytes: Uint8Array, start: number, index: number): v
 
 /** The index in the id from `start` to `end`, without quotes. Returns -1 for an id of another form. */
 export function readIdIndex(bytes: Uint8Array, start: number, end: number): number {
-  if (!isFallbackId(bytes, start, end) || bytes[start + VARIANT_AT] !== VARIANT) return -1
+  if (bytes[start + VARIANT_AT] !== VARIANT || !isFallbackId(bytes, start, end)) return -1
   let index = 0
   for (let i = 0; i < INDEX_DIGITS; i++) {
     const byte = bytes[start + INDEX_AT + i]!

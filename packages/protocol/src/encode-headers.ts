@@ -11,6 +11,9 @@ export class RawJson {
 
 /** The headers as a JSON object. Like `JSON.stringify`, it omits values that JSON cannot represent. */
 export function encodeHeaders(headers: Readonly<Record<string, unknown>>): string {
+  // Most headers are strings, and one call is much faster than two for each.
+  if (Object.values(headers).every((value) => typeof value === 'string'))
+    return JSON.stringify(headers)
   const members: string[] = []
   for (const [name, value] of Object.entries(headers)) {
     const json = value instanceof RawJson ? value.text : stringifyExactJson(value)

@@ -27,6 +27,7 @@ export const MAX_PRIORITY = 2 ** 21
 export const MAX_KEY_BYTES = 256
 const MIN_TTL_MS = 10
 const MAX_TTL_MS = 3_650 * 24 * 3_600_000
+const MAX_DIGITS = 15
 const MAX_UINT64 = 2n ** 64n - 1n
 
 const TAB = 0x09
@@ -35,6 +36,7 @@ const CR = 0x0d
 const SP = 0x20
 const QUOTE = 0x22
 const COMMA = 0x2c
+const DIGIT_0 = 0x30
 const COLON = 0x3a
 const BACKSLASH = 0x5c
 const HASH = 0x23
@@ -240,14 +242,14 @@ interface KnownHeader {
   readonly name: Buffer
   readonly rule: string
   /** Gets the raw bytes of the string value. Without it, the value is a key of any bytes. */
-  readonly isValid: ((text: string) => boolean) | undefined
+  readonly isValid: ((source: Buffer, start: number, end: number) => boolean) | undefined
 }
 
-function known(name: string, rule: string, isValid?: (text: string) => boolean): KnownHeader {
+function known(name: string, rule: string, isValid?: KnownHeader['isValid']): KnownHeader {
   return { name: Buffer.from(name), rule, isValid }
 }
 
-const DEFER = known('##defer', 'a string of milliseconds', isDigits)
+const DEFER = known('##defer', 'a string of milliseconds', isDelay)
 /** The headers that nsqd interprets. */
 const KNOWN = [
   known('##key', `a string of 1 to ${MAX_KEY_BYTES} bytes`),
@@ -265,13 +267,12 @@ function checkKnown(source: Buffer, seen: number): number {
   const { name, rule, isValid } = KNOWN[i]!
   const start = scanner.valueStart + 1
   const end = scanner.valueEnd - 1
-  const text = isValid === undefined ? '' : source.toString('latin1', start, end)
-  const isAllowed = isValid?.(text) ?? (end > start && end - start <= MAX_KEY_BYTES)
+  const isAllowed = isValid?.(source, start, end) ?? (end > start && end - start <= MAX_KEY_BYTES)
   if (source[start - 1] !== QUOTE || !isAllowed) {
     throw new HeaderError(`header ${name.toString()} must be ${rule}`)
   }
   if ((seen & (1 << i)) !== 0) throw new HeaderError(`header ${name.toString()} appears twice`)
-  if (KNOWN[i] === DEFER) checkedDelayMs = Number(text)
+  if (KNOWN[i] === DEFER) checkedDelayMs = readDigits(source, start, end)
   return seen | (1 << i)
 }
 
@@ -279,11 +280,29 @@ function isDigits(text: string): boolean {
   return /^\d{1,15}$/.test(text)
 }
 
-function isTtl(text: string): boolean {
-  return isDigits(text) && Number(text) >= MIN_TTL_MS && Number(text) <= MAX_TTL_MS
+/** The number that 1 to 15 decimal digits spell; NaN for any other bytes. */
+export function readDigits(source: Uint8Array, start: number, end: number): number {
+  if (end <= start || end - start > MAX_DIGITS) return NaN
+  let number = 0
+  for (let at = start; at < end; at++) {
+    const digit = source[at]! - DIGIT_0
+    if (digit < 0 || digit > 9) return NaN
+    number = 10 * number + digit
+  }
+  return number
 }
 
-function isUint64(text: string): boolean {
+function isDelay(source: Buffer, start: number, end: number): boolean {
+  return readDigits(source, start, end) >= 0
+}
+
+function isTtl(source: Buffer, start: number, end: number): boolean {
+  const ttlMs = readDigits(source, start, end)
+  return ttlMs >= MIN_TTL_MS && ttlMs <= MAX_TTL_MS
+}
+
+function isUint64(source: Buffer, start: number, end: number): boolean {
+  const text = source.toString('latin1', start, end)
   return /^\d{1,20}$/.test(text) && BigInt(text) <= MAX_UINT64
 }
 

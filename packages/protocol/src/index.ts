@@ -108,6 +108,7 @@ export {
   addedMsOf,
   checkHeaders,
   checkHeadersForDelay,
+  readDigits,
   extensionBytesAt,
   headerEntries,
   HeaderError,

@@ -265,26 +265,69 @@ export class Duplicates {
     if (ids.find(batchKey, 0, MARK_BYTES, this.#checkedMs) === 0) ids.add(sequence, this.#checkedMs)
   }
 
+  /** Whether the messages of a numbered batch are known by the batch's id. */
   #takesBatches(): boolean {
-    return this.isDefault && !this.#isPartition
+    const { dedupeBy, trackIds } = this.#settings
+    return dedupeBy === 'id' && trackIds !== true && !this.#isPartition
   }
 
   /**
-   * Whether a numbered batch may be stored whole, without a look at its messages. If so, and it is
-   * stored, {@link storedBatch} must follow.
+   * Whether a numbered batch, whose first message is at `start`, may be stored without an id in
+   * each message. If so, and the topic accepts it, {@link storeBatch} must follow.
    */
-  admitsBatch(batchId: string): boolean {
-    if (!this.#takesBatches()) return false
-    const ids = (this.#ids ??= this.#makeIds())
+  admitsBatch(batchId: string, source: Buffer, start: number): boolean {
+    if (this.#settings.trackIds === true || this.#isPartition) return false
     const nowMs = (this.#checkedMs = this.#clock.now())
+    if (!this.#takesBatches()) {
+      this.#stage(source, start, 1)
+      return this.#hasNewId(0)
+    }
+    const ids = (this.#ids ??= this.#makeIds())
     batchKey.write(batchId, 1, 'latin1')
     if (ids.find(batchKey, 0, MARK_BYTES, nowMs) > 0) return false
     return ids.find(batchKey, 0, batchKey.length, nowMs) === 0
   }
 
-  storedBatch(firstSequence: number, count: number): void {
-    this.#ids!.add(firstSequence, this.#checkedMs)
-    this.#ids!.addFollowers(firstSequence, count)
+  /**
+   * Stores the leading messages of an admitted batch from `next` on, and returns their count. If
+   * ids come from the body, they end before the first message that has none there, or a known one.
+   *
+   * @param append stores that many messages as a numbered batch.
+   */
+  storeBatch(
+    source: Buffer,
+    start: number,
+    count: number,
+    next: number,
+    append: (count: number) => void,
+  ): number {
+    const ids = this.#ids!
+    if (this.#takesBatches()) {
+      append(count)
+      ids.add(next, this.#checkedMs)
+      ids.addFollowers(next, count)
+      return count
+    }
+    let i = 0
+    for (let at = start; i < count; i++, at += SIZE_BYTES + readUint32(source, at)) {
+      if (i % MAX_STAGED === 0) this.#stage(source, at, Math.min(count - i, MAX_STAGED))
+      if (!this.#hasNewId(i % MAX_STAGED)) break
+      // Added immediately, since the next message in the batch may be its duplicate.
+      ids.add(next + i, this.#checkedMs)
+    }
+    try {
+      append(i)
+    } catch (error) {
+      this.forget(next, Infinity)
+      throw error
+    }
+    return i
+  }
+
+  /** Whether the staged message at `index` has an id that the window lacks. */
+  #hasNewId(index: number): boolean {
+    const position = this.#positions[index]!
+    return position !== -1 && this.#ids!.findStaged(position, this.#checkedMs) === 0
   }
 
   /** The index of the last id checked in its numbered batch, or -1. Above 0, it also sets {@link batchKey}. */
@@ -481,13 +524,14 @@ export class Duplicates {
     const first = this.#lookUp(source, headers, body, end, nowMs)
     if (!this.isDefault || !this.#hasId) return first
     // A job may arrive before its queue is declared. It is no duplicate if it names an earlier one on purpose.
-    const directive = directiveIn(source, headers, body)
-    if (directive === CANCEL) {
+    const isCancellation = CANCEL.find(source, headers, body)
+    if (isCancellation) {
       this.release(first)
       this.#hasId = false
       return 0
     }
-    return first > 0 && (directive === REPLACE || isSet(REUSE, source, headers, body)) ? 0 : first
+    if (first === 0) return 0
+    return REPLACE.find(source, headers, body) || isSet(REUSE, source, headers, body) ? 0 : first
   }
 
   #lookUp(source: Buffer, headers: number, body: number, end: number, nowMs: number): number {

@@ -57,21 +57,34 @@ export class NumberedMessages {
   }
 }
 
-/** Visits the `count` messages of a checked MPUB body, each with its id in `##id`. The message is borrowed for the call. */
+/**
+ * Visits the `count` messages of a checked MPUB body, each with its id in `##id`. The message is borrowed for the call.
+ *
+ * @param skipped how many messages at the start are left out.
+ */
 export function forEachNumbered(
   batchId: string,
   source: Buffer,
   start: number,
   count: number,
   visit: (message: Buffer, end: number) => void,
+  skipped = 0,
 ): void {
   const messages = new NumberedMessages(batchId)
   for (let i = 0, at = start; i < count; i++) {
     const body = at + SIZE_BYTES
     at = body + readUint32(source, at)
+    if (i < skipped) continue
     messages.set(i, source, body, at)
     visit(messages.bytes, messages.end)
   }
+}
+
+/** The total size of the bodies of the first `count` messages of a checked MPUB body. */
+export function bodyBytesOf(source: Buffer, start: number, count: number): number {
+  let at = start
+  for (let i = 0; i < count; i++) at += SIZE_BYTES + readUint32(source, at)
+  return at - start - count * SIZE_BYTES
 }
 
 /** A numbered batch that was found in a log. */

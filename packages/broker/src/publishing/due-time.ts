@@ -2,7 +2,7 @@
 
 import { HeaderFinder, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
-const DUE = new HeaderFinder('##due')
+const DUE = new HeaderFinder('##due', { isRare: true })
 /** If `##due` and the delay differ by more than this, the publisher's clock is not trusted. */
 const TOLERANCE_MS = 60_000
 

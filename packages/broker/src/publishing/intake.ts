@@ -13,7 +13,7 @@ import { FOR_PUBLISH, FOR_RETURN } from '../compaction/disk-reserve.ts'
 import type { CallKey } from '../dedupe/call-keys.ts'
 import { encodeCancellation, isSet, type RecordKind, REUSE } from '../dedupe/directives.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
-import { forEachNumbered } from '../dedupe/numbered-batch.ts'
+import { bodyBytesOf, forEachNumbered } from '../dedupe/numbered-batch.ts'
 import { PendingIds } from '../dedupe/pending-ids.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import { RefusedOriginals } from '../dedupe/refused-originals.ts'
@@ -597,20 +597,26 @@ export class Intake extends Appender {
     this.#noteHeaders()
     const { log } = this.#topic
     const next = log.endSequence
-    if (this.#duplicates?.admitsBatch(batchId) !== false) {
+    let stored = 0
+    if (this.#duplicates?.admitsBatch(batchId, source, start) !== false) {
       this.open(count, this.#host.refusal)
       this.takeSpace(count, bodyBytes + NUMBERED_HEADER_BYTES, false)
-      this.appendNumbered(batchId, source, start, count, bodyBytes)
-      this.#duplicates?.storedBatch(next, count)
-      return next
+      const append = (some: number): void => {
+        const bytes = some === count ? bodyBytes : bodyBytesOf(source, start, some)
+        this.appendNumbered(batchId, source, start, some, bytes)
+      }
+      if (this.#duplicates === undefined) append(count)
+      stored = this.#duplicates?.storeBatch(source, start, count, next, append) ?? count
+      if (stored === count) return next
     }
     // The publisher may take a refused batch to another node, so it must not be refused halfway.
     this.tracked?.checkRoom(count)
     let lowest = next
-    forEachNumbered(batchId, source, start, count, (message, end) => {
+    const publish = (message: Buffer, end: number): void => {
       const hasBegun = log.endSequence > next
       lowest = Math.min(lowest, this.publishWithHeaders(message, 0, end, 0, hasBegun))
-    })
+    }
+    forEachNumbered(batchId, source, start, count, publish, stored)
     return lowest
   }
 

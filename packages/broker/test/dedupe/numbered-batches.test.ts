@@ -1,13 +1,14 @@
 // A numbered batch is stored without ids, and yet each of its messages is recognized when it comes again with its id.
 
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 
 import { batchIdOf, numberedIdOf } from '@tsq/protocol'
 import { Random, SEED, sized } from '@tsq/testing'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { StoredBatch, withBatchHeader } from '../../src/dedupe/numbered-batch.ts'
+import { PublishFailure } from '../../src/log/outcomes.ts'
 import { inputOutput } from '../support/faulty-files.ts'
 import { drain, faultyBroker, type ManualBroker } from '../support/manual-broker.ts'
 import { MemoryBroker, withChannels, withSettings } from '../support/memory-broker.ts'
@@ -21,9 +22,8 @@ const stored = (broker: ManualBroker): string[] => drain(broker, 't', 'c').map((
 const logOf = ({ files }: MemoryBroker): string =>
   files.allFiles().find((file) => file.endsWith('.log'))!
 
-function send(broker: ManualBroker, batch: number, count: number) {
+function send(broker: ManualBroker, batch: number, count: number, bodies = all(batch, count)) {
   const topic = broker.topic('t')
-  const bodies = all(batch, count)
   const source = Buffer.concat(bodies.map(sized))
   const from = topic.intake.publishNumbered(
     idOf(batch),
@@ -43,22 +43,41 @@ function resend(broker: ManualBroker, batch: number, index: number): boolean {
 const resendAll = (broker: ManualBroker, batch: number, count: number): boolean[] =>
   range(count).map((index) => resend(broker, batch, index))
 
-test('only the first message of a batch has a header, and every resend is a duplicate', async () => {
-  const broker = withChannels('c')
-  send(broker, 1, 3)
-  broker.pub('other')
-  const log = broker.files.readWhole(logOf(broker))!.toString('latin1')
-  assert.deepEqual(log.match(/\{"##.*?\}/g), [`{"##batch":"${idOf(1)} 3 1"}`])
-  assert.deepEqual(resendAll(broker, 1, 3), [false, false, false])
-  for (const next of [broker.afterKill(), await broker.reopen()]) {
-    assert.deepEqual(resendAll(next, 1, 4), [false, false, false, true])
-    assert.deepEqual(stored(next), [...all(1, 3), 'other', bodyOf(1, 3)])
-  }
-})
+/** The settings under which a batch needs no id in each message. */
+const WITHOUT_IDS = [{}, { dedupe_by: 'id' }, { dedupe_by: 'json:/n' }, { dedupe_by: 'body' }]
 
-test('a batch that arrives after the resend of some of its messages adds only the others', () => {
+function brokerWith(settings: Record<string, string | number>): MemoryBroker {
+  const broker = withChannels('c')
+  broker.t.changeSettings(settings)
+  return broker
+}
+
+function testEach(name: string, run: (settings: Record<string, string>) => unknown): void {
+  for (const settings of WITHOUT_IDS)
+    test(`${name}, with ${JSON.stringify(settings)}`, async () => {
+      await run(settings as Record<string, string>)
+    })
+}
+
+testEach(
+  'only the first message has a header, and every resend is a duplicate',
+  async (settings) => {
+    const broker = brokerWith(settings)
+    send(broker, 1, 3)
+    broker.pub('other')
+    const log = broker.files.readWhole(logOf(broker))!.toString('latin1')
+    assert.deepEqual(log.match(/\{"##.*?\}/g), [`{"##batch":"${idOf(1)} 3 1"}`])
+    assert.deepEqual(resendAll(broker, 1, 3), [false, false, false])
+    for (const next of [broker.afterKill(), await broker.reopen()]) {
+      assert.deepEqual(resendAll(next, 1, 4), [false, false, false, true])
+      assert.deepEqual(stored(next), [...all(1, 3), 'other', bodyOf(1, 3)])
+    }
+  },
+)
+
+testEach('a batch that arrives after the resend of some messages adds the others', (settings) => {
   for (const early of [[0], [2], [0, 1, 2]]) {
-    const broker = withChannels('c')
+    const broker = brokerWith(settings)
     for (const index of early) resend(broker, 1, index)
     send(broker, 1, 3)
     assert.deepEqual(stored(broker).toSorted(), all(1, 3), early.join())
@@ -110,9 +129,10 @@ test('a header that a consumer has passed on begins no batch', () => {
 })
 
 for (const ackAfter of ['write', 'fsync'] as const) {
-  test(`the resend of a batch whose ${ackAfter} has failed is stored once`, () => {
+  testEach(`the resend of a batch whose ${ackAfter} has failed is stored once`, (settings) => {
     const { broker, faulty } = faultyBroker({ ackAfter })
     broker.channel('t', 'c')
+    broker.topic('t').changeSettings(settings)
     faulty.fail(ackAfter === 'write' ? 'writev' : 'syncLater', inputOutput)
     const ticket = send(broker, 1, 3)
     broker.run()
@@ -161,6 +181,48 @@ test('an id in the body outranks that of a batch', () => {
   assert.deepEqual(stored(broker).toSorted(), all(1, 3))
 })
 
+test('messages without an id in the body keep that of the batch, wherever they are in it', () => {
+  for (const missing of [0, 1, 64, 99]) {
+    const broker = brokerWith({ dedupe_by: 'json:/n' })
+    const bodies = all(1, 100).with(missing, '{}')
+    send(broker, 1, 100, bodies)
+    broker.run()
+    assert.equal(broker.t.intake.messageBytes, bodies.join('').length)
+    for (const next of [broker.afterKill(), broker]) {
+      for (const [i, body] of bodies.entries()) add(next, numberedIdOf(idOf(1), i), body)
+      assert.deepEqual(stored(next), bodies)
+    }
+  }
+})
+
+test('a batch that repeats an id in its bodies stores the first', () => {
+  const broker = brokerWith({ dedupe_by: 'json:/n' })
+  send(
+    broker,
+    1,
+    4,
+    [0, 1, 0, 2].map((i) => bodyOf(1, i)),
+  )
+  assert.deepEqual(stored(broker), all(1, 3))
+})
+
+test('a batch with ids in its bodies is recognized after dedupe_by has changed', () => {
+  const broker = brokerWith({ dedupe_by: 'json:/n' })
+  send(broker, 1, 3)
+  broker.t.changeSettings({ dedupe_by: 'id' })
+  assert.deepEqual(resendAll(broker, 1, 3), [false, false, false])
+})
+
+testEach('a batch that the log has refused leaves no id behind', (settings) => {
+  const broker = brokerWith(settings)
+  const refusal = mock.method(broker.t.own.log, 'appendManyAfter', () => {
+    throw new PublishFailure('other', 'the disk is failing')
+  })
+  assert.throws(() => send(broker, 1, 3), /failing/)
+  refusal.mock.restore()
+  assert.deepEqual(resendAll(broker, 1, 3), [true, true, true])
+})
+
 test('max_tracked_ids refuses all of a batch or none', () => {
   const broker = withSettings({ ...TRACKED, max_tracked_ids: 1_000 })
   broker.channel('t', 'c')
@@ -170,10 +232,10 @@ test('max_tracked_ids refuses all of a batch or none', () => {
   assert.deepEqual(stored(broker), [...all(1, 998), ...all(3, 2)])
 })
 
-test('any order of batches, resends and kills stores each message once', () => {
+testEach('any order of batches, resends and kills stores each message once', (settings) => {
   const random = new Random(SEED)
   for (let scenario = 0; scenario < 20; scenario++) {
-    let broker = withChannels('c')
+    let broker = brokerWith(settings)
     const counts = range(8).map(() => random.between(1, 6))
     const unsent = new Set(range(counts.length))
     const expected = new Set<string>()

@@ -8,6 +8,7 @@ import {
   HeaderError,
   HeaderFinder,
   HEADERS_LENGTH_BYTES,
+  readDigits,
 } from '@tsq/protocol'
 
 /** The length of `{}`, which counts as no headers. */
@@ -37,9 +38,7 @@ function bodyStartOf(source: Buffer, start: number): number {
 }
 
 function delayOf(source: Buffer, start: number, end: number): number {
-  return defer.find(source, start, end)
-    ? Number(source.toString('latin1', defer.start, defer.end))
-    : 0
+  return defer.find(source, start, end) ? readDigits(source, defer.start, defer.end) : 0
 }
 
 /**
