@@ -6,6 +6,8 @@ const RESENDS = 'packages/tsq/test/client/resends.test.ts'
 const KILLS = 'packages/tsq/test/client/resends.full.test.ts'
 const DUPLICATES = 'broker/dist/src/dedupe/duplicates.js'
 const STORED = 'broker/dist/src/dedupe/numbered-batch.js'
+const OWN_IDS = 'client/dist/src/producer/own-ids.js'
+const PUBLISH = 'client/dist/src/producer/publish.js'
 const PIPELINE = 'client/dist/src/producer/pipeline.js'
 
 /** Bugs in the batches that name one id for all their messages. */
@@ -34,8 +36,8 @@ export const NUMBERED_BATCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'numbered batch: ignores a stated dedupe_by',
     file: DUPLICATES,
-    text: 'this.isDefault && !this.#isPartition',
-    replacement: 'true',
+    text: "dedupeBy === 'id' && trackIds !== true",
+    replacement: 'trackIds !== true',
     caughtBy: BROKER,
   },
   {
@@ -89,16 +91,16 @@ export const NUMBERED_BATCH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'numbered batch: sends a message again under the id of another',
-    file: 'client/dist/src/producer/publish.js',
-    text: 'batchIndex + i',
-    replacement: 'i',
+    file: PUBLISH,
+    text: 'this.firstNumber = index;',
+    replacement: ';',
     caughtBy: KILLS,
   },
   {
     name: 'numbered batch: sends a message again to another node',
-    file: 'client/dist/src/producer/publish.js',
-    text: 'this.batchId !== undefined || this.identified',
-    replacement: 'this.identified',
+    file: PUBLISH,
+    text: 'this.batchId !== undefined || this.series',
+    replacement: 'this.series',
     caughtBy: RESENDS,
   },
   {
@@ -113,6 +115,62 @@ export const NUMBERED_BATCH_MUTANTS: readonly Mutant[] = [
     file: PIPELINE,
     text: 'topicOf(last) !== publish.topic',
     replacement: 'false',
+    caughtBy: RESENDS,
+  },
+  {
+    name: 'numbered batch: stores a message whose id in the body is known',
+    file: DUPLICATES,
+    text: 'this.#ids.findStaged(position, this.#checkedMs) === 0',
+    replacement: 'this.#ids.findStaged(position, this.#checkedMs) >= 0',
+    caughtBy: BROKER,
+  },
+  {
+    name: 'numbered batch: does not record the ids in the bodies',
+    file: DUPLICATES,
+    text: 'ids.add(next + i, this.#checkedMs);',
+    replacement: ';',
+    caughtBy: BROKER,
+  },
+  {
+    name: 'numbered batch: keeps the ids in the bodies of a refused batch',
+    file: DUPLICATES,
+    text: 'this.forget(next, Infinity);',
+    replacement: ';',
+    caughtBy: BROKER,
+  },
+  {
+    name: 'numbered batch: drops the messages from the first without an id in the body',
+    file: 'broker/dist/src/publishing/intake.js',
+    text: 'stored === count',
+    replacement: 'true',
+    caughtBy: BROKER,
+  },
+  {
+    name: 'own ids: gives the next publish the ids of a batch again',
+    file: OWN_IDS,
+    text: 'counter += holder.messages;',
+    replacement: 'counter += 1;',
+    caughtBy: RESENDS,
+  },
+  {
+    name: 'own ids: gives a resend new ids',
+    file: PUBLISH,
+    text: 'else if (this.series === undefined)',
+    replacement: 'else',
+    caughtBy: RESENDS,
+  },
+  {
+    name: 'own ids: sends the delay of an earlier publish',
+    file: OWN_IDS,
+    text: 'delayMs !== this.#delayMs',
+    replacement: 'this.#delayMs === undefined',
+    caughtBy: RESENDS,
+  },
+  {
+    name: 'own ids: adds an id to a message that has no room for it',
+    file: PUBLISH,
+    text: 'limits.maxMessageBytes - addedBytes',
+    replacement: 'limits.maxMessageBytes',
     caughtBy: RESENDS,
   },
 ]

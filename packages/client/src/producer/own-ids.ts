@@ -1,85 +1,128 @@
 // Hot: gives each message of a pool an id of the library's own, by which nsqd recognizes a resend.
-// The ids are added when a publish is first written, so an nsqd without headers costs nothing.
+// An id is added while its message is copied to the connection's buffer, so it needs no allocation,
+// and an nsqd without headers costs nothing.
 
-import { randomUUID } from 'node:crypto'
+import { randomInt, randomUUID } from 'node:crypto'
 
-import { fallbackIdOf, HEADERS_LENGTH_BYTES, MAX_HEADERS_BYTES } from '@tsq/protocol'
+import { fallbackIdOf, HEADERS_LENGTH_BYTES, MAX_HEADERS_BYTES, writeIdIndex } from '@tsq/protocol'
 
-/** A command as it is written. */
+import type { CommandBuffer } from '../transport/command-buffer.ts'
+
+/** The messages of a publish. They all have the same headers. */
 export interface Form {
-  /** The command line, its LF included. */
-  readonly head: Buffer
   /** One body, or those of an MPUB. */
   readonly bodies: Uint8Array | readonly Uint8Array[]
-  readonly bodyBytes: number
+  /** Whether the bodies begin with headers. */
+  readonly hasHeaders: boolean
+  /** The delay of a DPUB, which has no form with headers. */
+  readonly delayMs?: number
 }
 
+const ID_START = '{"##id":"'
+const ID_AT = HEADERS_LENGTH_BYTES + ID_START.length
 const EMPTY_HEADERS_BYTES = '{}'.length
 /** What an id adds to a message that has no other header. */
-export const OWN_ID_BYTES = HEADERS_LENGTH_BYTES + `${headersStart(randomId())}}`.length
+export const OWN_ID_BYTES = ID_AT + `${randomUUID()}"}`.length
+/** What an id adds to other headers: all but the length and the braces, and a comma. */
+const MEMBER_BYTES = OWN_ID_BYTES - HEADERS_LENGTH_BYTES - EMPTY_HEADERS_BYTES + 1
+const COUNTER_DIGITS = 8
+const COUNTER_LIMIT = 2 ** 30
+const HEX_DIGITS = Buffer.from('0123456789abcdef')
 
-/** The command line of the latest single message, since programs mostly publish to the same topic. */
-let last = { topic: '', head: Buffer.alloc(0) }
+/** Ids that differ only in a number. */
+export class IdSeries {
+  readonly #id: string
+  readonly #writeNumber: typeof writeIdIndex
+  /** Takes the place of a message's header length and opening brace. */
+  readonly #beforeHeaders: Buffer
+  /** The whole headers of a message that has no others, for the latest delay. */
+  #alone: Buffer
+  #delayMs: number | undefined
 
-/**
- * Returns the same command with an id in each message. Undefined if its headers leave no room.
- *
- * @param hasHeaders whether the bodies of `form` begin with headers.
- * @param delayMs the delay of a DPUB, which has no form with headers.
- * @param idAt gives the id of the command's message with this index.
- */
-export function withOwnIds(
-  { head, bodies }: Form,
-  topic: string,
-  hasHeaders: boolean,
-  delayMs: number | undefined,
-  idAt: (index: number) => string,
-): Form | undefined {
-  if (bodies instanceof Uint8Array) {
-    const body = hasHeaders ? addToHeaders(bodies, idAt(0)) : addHeaders(bodies, idAt(0), delayMs)
-    if (topic !== last.topic) last = { topic, head: Buffer.from(`PUB_EXT ${topic}\n`, 'latin1') }
-    return body && { head: last.head, bodies: body, bodyBytes: body.length }
+  private constructor(id: string, writeNumber: typeof writeIdIndex) {
+    this.#id = id
+    this.#writeNumber = writeNumber
+    this.#beforeHeaders = prefixOf(id, ',')
+    this.#alone = prefixOf(id, endFor(undefined))
   }
-  const all: Buffer[] = []
-  let bodyBytes = 0
-  for (const one of bodies) {
-    const id = idAt(all.length)
-    const body = hasHeaders ? addToHeaders(one, id) : addHeaders(one, id, undefined)
-    if (body === undefined) return undefined
-    all.push(body)
-    bodyBytes += body.length
+
+  /** The ids of a numbered batch, by index. */
+  static ofBatch(batchId: string): IdSeries {
+    return new IdSeries(batchId, writeIdIndex)
   }
-  const line = hasHeaders ? head : Buffer.from(`MPUB_EXT ${topic}\n`, 'latin1')
-  return { head: line, bodies: all, bodyBytes }
+
+  /** A random id whose first digits count. */
+  static random(): IdSeries {
+    return new IdSeries(fallbackIdOf(randomUUID()), writeCounter)
+  }
+
+  /** Writes one of the messages of `form` with its size, and with the id that has this number. */
+  write(commandBuffer: CommandBuffer, form: Form, message: Uint8Array, number: number): void {
+    const formerBytes = form.hasHeaders ? headersBytesOf(message) : 0
+    const hasOthers = formerBytes > EMPTY_HEADERS_BYTES
+    const prefix = hasOthers ? this.#beforeHeaders : this.#aloneFor(form.delayMs)
+    const headersBytes = hasOthers
+      ? formerBytes + MEMBER_BYTES
+      : prefix.length - HEADERS_LENGTH_BYTES
+    prefix[0] = headersBytes >> 8
+    prefix[1] = headersBytes
+    this.#writeNumber(prefix, ID_AT, number)
+    const replaced = form.hasHeaders ? HEADERS_LENGTH_BYTES + (hasOthers ? 1 : formerBytes) : 0
+    commandBuffer.prefixedBody(prefix, message, replaced)
+  }
+
+  #aloneFor(delayMs: number | undefined): Buffer {
+    if (delayMs !== this.#delayMs) this.#alone = prefixOf(this.#id, endFor(delayMs))
+    this.#delayMs = delayMs
+    return this.#alone
+  }
 }
 
-export function randomId(): string {
-  return fallbackIdOf(randomUUID())
+/** What takes ids from {@link assignIds}. */
+export interface IdHolder {
+  readonly messages: number
+  series: IdSeries | undefined
+  /** The number of its first message's id. */
+  firstNumber: number
 }
 
-function headersStart(id: string): string {
-  return `{"##id":"${id}"`
+let series: IdSeries | undefined
+let counter = 0
+
+/** Gives the messages consecutive ids. The counter starts at a random value, which adds to the ids' randomness. */
+export function assignIds(holder: IdHolder): void {
+  if (series === undefined || counter >= COUNTER_LIMIT) {
+    series = IdSeries.random()
+    counter = randomInt(COUNTER_LIMIT)
+  }
+  holder.series = series
+  holder.firstNumber = counter
+  counter += holder.messages
 }
 
-function addHeaders(body: Uint8Array, id: string, delayMs: number | undefined): Buffer {
-  const headers = headersStart(id) + (delayMs === undefined ? '}' : `,"##defer":"${delayMs}"}`)
-  return joined(headers.length, headers, body)
+/** How many bytes an id adds to each message. Infinity if their headers leave no room. */
+export function idBytesFor({ bodies, hasHeaders, delayMs }: Form): number {
+  if (!hasHeaders) return OWN_ID_BYTES + endFor(delayMs).length - 1
+  const formerBytes = headersBytesOf(bodies instanceof Uint8Array ? bodies : bodies[0]!)
+  if (formerBytes <= EMPTY_HEADERS_BYTES) return OWN_ID_BYTES - HEADERS_LENGTH_BYTES - formerBytes
+  return formerBytes + MEMBER_BYTES <= MAX_HEADERS_BYTES ? MEMBER_BYTES : Infinity
 }
 
-/** @param message the length of its headers, those headers, and its body. */
-function addToHeaders(message: Uint8Array, id: string): Buffer | undefined {
-  const formerBytes = (message[0]! << 8) | message[1]!
-  // This takes the place of the opening brace.
-  const start = headersStart(id) + (formerBytes > EMPTY_HEADERS_BYTES ? ',' : '')
-  const headersBytes = start.length + formerBytes - 1
-  if (headersBytes > MAX_HEADERS_BYTES) return undefined
-  return joined(headersBytes, start, message.subarray(HEADERS_LENGTH_BYTES + 1))
+function writeCounter(bytes: Uint8Array, start: number, number: number): void {
+  for (let i = 0; i < COUNTER_DIGITS; i++)
+    bytes[start + i] = HEX_DIGITS[(number >>> (4 * (COUNTER_DIGITS - 1 - i))) & 15]!
 }
 
-function joined(headersBytes: number, start: string, rest: Uint8Array): Buffer {
-  const bytes = Buffer.allocUnsafe(HEADERS_LENGTH_BYTES + start.length + rest.length)
-  bytes.writeUInt16BE(headersBytes, 0)
-  bytes.write(start, HEADERS_LENGTH_BYTES, 'latin1')
-  bytes.set(rest, HEADERS_LENGTH_BYTES + start.length)
-  return bytes
+function headersBytesOf(message: Uint8Array): number {
+  return (message[0]! << 8) | message[1]!
+}
+
+/** What follows the id in the headers of a message that had none. */
+function endFor(delayMs: number | undefined): string {
+  return delayMs === undefined ? '}' : `,"##defer":"${delayMs}"}`
+}
+
+/** Leaves room for the headers' length. */
+function prefixOf(id: string, end: string): Buffer {
+  return Buffer.from(`\0\0${ID_START}${id}"${end}`, 'latin1')
 }

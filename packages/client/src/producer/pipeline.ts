@@ -13,8 +13,8 @@ import {
 } from '../errors.ts'
 import { Fifo } from '../fifo.ts'
 import { Batcher } from './batcher.ts'
+import { headOf } from './heads.ts'
 import { NumberedBatches } from './numbered-batches.ts'
-import type { Form } from './own-ids.ts'
 import type { Load } from './pending.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { Publish } from './publish.ts'
@@ -206,18 +206,20 @@ export class Pipeline implements ConnectionHandler, Load {
       return
     }
     const { commandBuffer } = this.connection
-    const identified = first.needsIds ? members.map((one) => one.withIdsFor(commandBuffer)) : []
-    const hasIds = identified.some((one) => one !== undefined)
-    if (hasIds && identified.includes(undefined)) {
+    const idBytes = first.needsIds ? members.map((one) => one.takeIds(commandBuffer)) : []
+    const hasIds = idBytes.some((bytes) => bytes > 0)
+    if (hasIds && idBytes.includes(0)) {
       for (const member of members) this.#write(member)
       return
     }
-    const forms = hasIds ? (identified as Form[]) : members
-    commandBuffer.withBodies(
-      Buffer.from(`${hasIds ? 'MPUB_EXT' : 'MPUB'} ${first.topic}\n`, 'latin1'),
-      forms.map(({ bodies }) => bodies as Uint8Array),
-      forms.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0),
-    )
+    const bodyBytes = members.reduce((sum, one, i) => sum + one.bodyBytes + (idBytes[i] ?? 0), 0)
+    if (hasIds) {
+      commandBuffer.beginBatch(headOf('MPUB_EXT', first.topic), members.length, bodyBytes)
+      for (const member of members) member.writeWithIds(commandBuffer)
+    } else {
+      const bodies = members.map((one) => one.bodies as Uint8Array)
+      commandBuffer.withBodies(headOf('MPUB', first.topic), bodies, bodyBytes)
+    }
     this.#onWritten(members, members.some(hasSignal))
   }
 

@@ -198,8 +198,8 @@ export class PoolRouter implements Router {
    */
   #candidatesFor(publish: Publish): readonly Link[] {
     const { links } = this.#nodes
-    if (!publish.needsHeaders) return links
-    const capable = links.filter((link) => link.pipeline?.connection.server?.headers !== false)
+    if (!publish.needsHeaders || links.every(mayTakeHeaders)) return links
+    const capable = links.filter(mayTakeHeaders)
     return capable.length > 0 ? capable : links
   }
 
@@ -267,4 +267,8 @@ export class PoolRouter implements Router {
     }
     return isAnyConnecting ? undefined : (full ?? failed)
   }
+}
+
+function mayTakeHeaders({ pipeline }: Link): boolean {
+  return pipeline?.connection.server?.headers !== false
 }

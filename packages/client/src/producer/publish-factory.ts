@@ -1,9 +1,10 @@
 // Hot: checks the arguments of a call and turns them into a publish.
 
 import { withHeaders } from '@tsq/protocol'
-import { bodyBytes, checkedTopic, type Body } from '../body.ts'
+import { bodyBytes, type Body } from '../body.ts'
 import { ArgumentError } from '../errors.ts'
 import { withIds } from './batch-ids.ts'
+import { deferredHeadOf, type ExtendedVerb, headOf } from './heads.ts'
 import { headerBytes, headersOf, type PublishHeaders, traceContexts } from './publish-headers.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import {
@@ -16,23 +17,11 @@ import {
 } from './publish-options.ts'
 import { Publish } from './publish.ts'
 
-const MAX_CACHED_HEADS = 1_000
-
-/** The commands whose only parameter is the topic. */
-type Verb = 'PUB' | 'MPUB' | ExtendedVerb
-type ExtendedVerb = 'PUB_EXT' | 'MPUB_EXT'
-
 /** Only a pool has `retryUnknown`. */
 type FactorySettings = ProducerSettings & { readonly retryUnknown?: boolean }
 
 export class PublishFactory {
   readonly #options: FactorySettings
-  /** The command lines of recent topics. */
-  readonly #heads = new Map<string, Buffer>()
-  /** The last one used, since programs mostly publish to the same topic. */
-  #lastTopic = ''
-  #lastVerb = ''
-  #lastHead: Buffer = Buffer.alloc(0)
 
   constructor(options: FactorySettings) {
     this.#options = options
@@ -46,7 +35,7 @@ export class PublishFactory {
     wantsReceipt: boolean,
   ): Publish {
     const delayMs = options?.delayMs
-    const head = delayMs === undefined ? this.#head('PUB', topic) : deferredHead(topic, delayMs)
+    const head = delayMs === undefined ? headOf('PUB', topic) : deferredHeadOf(topic, delayMs)
     const plain = new Publish(topic, head, bodyBytes(body, this.#options.maxMessageBytes))
     if (delayMs === undefined) plain.isBatchable = true
     else plain.delayMs = delayMs
@@ -56,7 +45,7 @@ export class PublishFactory {
   /** @throws {ArgumentError} */
   many(topic: string, bodies: readonly Body[], options: PublishOptions | undefined): Publish {
     const { maxMessageBytes } = this.#options
-    const head = this.#head('MPUB', topic)
+    const head = headOf('MPUB', topic)
     if (!Array.isArray(bodies)) {
       throw new ArgumentError('ERR_BODY_TYPE', 'a batch must be an array of bodies')
     }
@@ -130,28 +119,12 @@ export class PublishFactory {
     if (bodies instanceof Uint8Array) extended = checked(withHeaders(shared, bodies))
     else if (ids === undefined) extended = bodies.map((body) => checked(withHeaders(shared, body)))
     else extended = withIds(bodies, ids, headers, options?.delayMs).map(checked)
-    const publish = new Publish(topic, this.#head(verb, topic), extended)
+    const publish = new Publish(topic, headOf(verb, topic), extended)
     publish.hasHeaders = true
     publish.needsIds = plain.needsIds && ids === undefined && headers['##id'] === undefined
     publish.key = options?.key ?? options?.[ROUTING_KEY] ?? options?.id
     publish.hasKey = options?.key !== undefined
     return verb === 'MPUB_EXT' ? this.#checkedBatch(publish) : publish
-  }
-
-  /** @throws {ArgumentError} `ERR_TOPIC_NAME`. */
-  #head(verb: Verb, topic: string): Buffer {
-    if (topic === this.#lastTopic && verb === this.#lastVerb) return this.#lastHead
-    const line = `${verb} ${checkedTopic(topic)}\n`
-    let head = this.#heads.get(line)
-    if (head === undefined) {
-      if (this.#heads.size >= MAX_CACHED_HEADS) this.#heads.clear()
-      head = Buffer.from(line, 'latin1')
-      this.#heads.set(line, head)
-    }
-    this.#lastTopic = topic
-    this.#lastVerb = verb
-    this.#lastHead = head
-    return head
   }
 }
 
@@ -168,13 +141,4 @@ function idsOf(
     'ERR_HEADERS',
     `ids must have one id for each of the ${messages} messages`,
   )
-}
-
-/** @throws {ArgumentError} `ERR_TOPIC_NAME` or `ERR_DELAY`. */
-function deferredHead(topic: string, delayMs: number): Buffer {
-  const name = checkedTopic(topic)
-  if (!Number.isSafeInteger(delayMs) || delayMs < 0) {
-    throw new ArgumentError('ERR_DELAY', `delay ${delayMs} is not a non-negative integer`)
-  }
-  return Buffer.from(`DPUB ${name} ${delayMs}\n`, 'latin1')
 }

@@ -1,10 +1,9 @@
 // Hot: one object per publish, from the call to its response.
 
-import { numberedIdOf } from '@tsq/protocol'
-
 import { ArgumentError, NotSupportedError } from '../errors.ts'
 import type { CommandBuffer } from '../transport/command-buffer.ts'
-import { type Form, randomId, withOwnIds } from './own-ids.ts'
+import { headOf } from './heads.ts'
+import { assignIds, idBytesFor, IdSeries } from './own-ids.ts'
 
 /** A link to a node, as a publish refers to it. */
 export interface Destination {
@@ -45,13 +44,14 @@ export class Publish {
   needsIds = false
   /** Whether it may share a numbered batch with the publishes before it. */
   mayJoin = false
-  /** Set once it has been written in a numbered batch: the id of that, and its first message's index there. */
+  /** Set once it has been written in a numbered batch: the id of that. */
   batchId: string | undefined = undefined
-  batchIndex = 0
+  /** Set once it has been written with an id in each message. */
+  series: IdSeries | undefined = undefined
+  /** The number of its first message in that batch or series. */
+  firstNumber = 0
   /** The delay of a DPUB. */
   declare delayMs?: number
-  /** The publish with those ids, once it has been written to an nsqd that takes headers. */
-  declare identified?: Form | undefined
   /** Set if it was written without those ids, because they did not fit nsqd's limits. */
   declare lacksRoomForIds?: true
   /** The node that may have stored it, and alone would recognize it. */
@@ -92,7 +92,7 @@ export class Publish {
 
   /** Whether it has been given the library's ids, which it then keeps. */
   get hasOwnIds(): boolean {
-    return this.batchId !== undefined || this.identified !== undefined
+    return this.batchId !== undefined || this.series !== undefined
   }
 
   /** Whether it still needs ids, and can get them from a numbered batch. */
@@ -102,7 +102,7 @@ export class Publish {
 
   number(batchId: string, index: number): void {
     this.batchId = batchId
-    this.batchIndex = index
+    this.firstNumber = index
   }
 
   /** The size of its MPUB, as nsqd's --max-body-size counts it. */
@@ -120,26 +120,45 @@ export class Publish {
   }
 
   write(commandBuffer: CommandBuffer): void {
-    const { head, bodies, bodyBytes } =
-      this.withIdsFor(commandBuffer) ?? this.#formFor(commandBuffer)
-    if (bodies instanceof Uint8Array) commandBuffer.withBody(head, bodies)
-    else commandBuffer.withBodies(head, bodies, bodyBytes)
+    const { head, bodies, bodyBytes, hasHeaders } = this.#formFor(commandBuffer)
+    const isSingle = bodies instanceof Uint8Array
+    const idBytes = this.takeIds(commandBuffer)
+    if (idBytes === 0) {
+      if (isSingle) commandBuffer.withBody(head, bodies)
+      else commandBuffer.withBodies(head, bodies, bodyBytes)
+      return
+    }
+    const line = hasHeaders ? head : headOf(isSingle ? 'PUB_EXT' : 'MPUB_EXT', this.topic)
+    if (isSingle) commandBuffer.bytes(line)
+    else commandBuffer.beginBatch(line, bodies.length, bodyBytes + idBytes)
+    this.writeWithIds(commandBuffer)
   }
 
-  /** Its form with the library's ids, which are the same at each call. Undefined if it goes without. */
-  withIdsFor(commandBuffer: CommandBuffer): Form | undefined {
-    if (!this.needsIds || !commandBuffer.supportsHeaders) return undefined
-    if (this.identified === undefined) {
-      const form = this.#formFor(commandBuffer)
-      const { batchId, batchIndex } = this
-      const idAt =
-        batchId === undefined ? randomId : (i: number) => numberedIdOf(batchId, batchIndex + i)
-      this.identified = withOwnIds(form, this.topic, form.hasHeaders, form.delayMs, idAt)
+  /**
+   * Gives it the library's ids, unless it has them already. Returns how many bytes they add to its
+   * messages, or 0 if it goes to this connection without them.
+   */
+  takeIds(commandBuffer: CommandBuffer): number {
+    if (!this.needsIds || !commandBuffer.supportsHeaders) return 0
+    const form = this.#formFor(commandBuffer)
+    const idBytes = idBytesFor(form)
+    if (idBytes === Infinity || !fits(form, commandBuffer, idBytes)) {
+      this.lacksRoomForIds = true
+      return 0
     }
-    if (this.identified !== undefined && fits(this.identified, commandBuffer))
-      return this.identified
-    this.lacksRoomForIds = true
-    return undefined
+    if (this.batchId !== undefined) this.series ??= IdSeries.ofBatch(this.batchId)
+    else if (this.series === undefined) assignIds(this)
+    return idBytes * this.messages
+  }
+
+  /** Writes its messages, each with its size and its id. {@link takeIds} must have given it those. */
+  writeWithIds(commandBuffer: CommandBuffer): void {
+    const form = this.#formFor(commandBuffer)
+    const { bodies } = form
+    const series = this.series!
+    let number = this.firstNumber
+    if (bodies instanceof Uint8Array) series.write(commandBuffer, form, bodies, number)
+    else for (const body of bodies) series.write(commandBuffer, form, body, number++)
   }
 
   #formFor(commandBuffer: CommandBuffer): Publish {
@@ -148,11 +167,14 @@ export class Publish {
   }
 }
 
-function fits({ bodies, bodyBytes }: Form, { limits }: CommandBuffer): boolean {
+/** @param addedBytes what is added to each message. */
+function fits(publish: Publish, { limits }: CommandBuffer, addedBytes = 0): boolean {
   if (limits === undefined) return true
-  if (bodies instanceof Uint8Array) return bodyBytes <= limits.maxMessageBytes
-  if (4 + 4 * bodies.length + bodyBytes > limits.maxBodyBytes) return false
-  return bodies.every(({ length }) => length <= limits.maxMessageBytes)
+  const { bodies, batchBytes, messages } = publish
+  const maxBytes = limits.maxMessageBytes - addedBytes
+  if (bodies instanceof Uint8Array) return bodies.length <= maxBytes
+  if (batchBytes + addedBytes * messages > limits.maxBodyBytes) return false
+  return bodies.every(({ length }) => length <= maxBytes)
 }
 
 function lengthOf(bodies: Uint8Array | readonly Uint8Array[]): number {

@@ -101,18 +101,43 @@ export class CommandBuffer {
    * {@link withBody}.
    */
   withBodies(head: Uint8Array, bodies: readonly Uint8Array[], bodyBytes: number): void {
-    this.#reserve(head.length + 8)
-    this.#chunk.set(head, this.#end)
-    this.#end += head.length
-    this.#batchAt = this.#end
-    this.#int32(4 + 4 * bodies.length + bodyBytes)
-    this.#int32(bodies.length)
+    this.beginBatch(head, bodies.length, bodyBytes)
     for (const body of bodies) {
       this.#reserve(4)
       this.#int32(body.length)
       this.#body(body)
     }
     this.#batchEnd = this.#end
+  }
+
+  /** Writes an MPUB up to its first message. `count` bodies of `bodyBytes` in all must follow. */
+  beginBatch(head: Uint8Array, count: number, bodyBytes: number): void {
+    this.#reserve(head.length + 8)
+    this.#chunk.set(head, this.#end)
+    this.#end += head.length
+    this.#batchAt = this.#end
+    this.#batchEnd = -1
+    this.#int32(4 + 4 * count + bodyBytes)
+    this.#int32(count)
+  }
+
+  /**
+   * Writes a size and a body, with `prefix` in place of the body's first `replaced` bytes.
+   *
+   * @param prefix copied. It has at least `replaced` bytes.
+   * @param body as in {@link withBody}.
+   */
+  prefixedBody(prefix: Uint8Array, body: Uint8Array, replaced: number): void {
+    const size = prefix.length + body.length - replaced
+    const isCopied = body.length < BORROW_BYTES
+    const copiedBytes = isCopied ? size : prefix.length
+    this.#reserve(4 + copiedBytes)
+    this.#int32(size)
+    // The prefix overwrites the replaced bytes, which is cheaper than a view without them.
+    if (isCopied) this.#chunk.set(body, this.#end + prefix.length - replaced)
+    this.#chunk.set(prefix, this.#end)
+    this.#end += copiedBytes
+    if (!isCopied) this.#borrow(asBuffer(body).subarray(replaced))
   }
 
   /**

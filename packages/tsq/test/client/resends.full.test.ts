@@ -50,8 +50,9 @@ test('kills and cut connections neither lose nor double a publish', async (t) =>
     withheld = 0
     const publishes: Promise<void>[] = []
     for (let burst = 0; burst < BURSTS_PER_ROUND; burst++) {
-      for (let i = 0; i < 500; i++) publishes.push(pool.publish('t', next()))
-      publishes.push(pool.publishMany('t', Array.from({ length: 1_500 }, next)))
+      const options = burst % 2 === 0 ? undefined : { headers: { tenant: 'x' } }
+      for (let i = 0; i < 500; i++) publishes.push(pool.publish('t', next(), options))
+      publishes.push(pool.publishMany('t', Array.from({ length: 1_500 }, next), options))
     }
     await until('nsqd has responded', () => withheld! > 0)
     if (round % 2 === 0) restarting = nsqd.end('SIGKILL').then(async () => (nsqd = await start()))

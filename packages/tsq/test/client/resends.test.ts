@@ -53,6 +53,8 @@ const CALLS: readonly [string, number, (pool: ProducerPool) => Promise<unknown>,
   ['one with a key', 1, (pool) => pool.publish('t', 'lost', { key: 'k', headers: { a: 1 } })],
   ['a delayed one', 1, (pool) => pool.publishDeferred('t', 'lost', 60_000)],
   ['a batch', 2, (pool) => pool.publishMany('t', ['lost', 'lost'])],
+  ['a batch with a header', 2, (pool) => pool.publishMany('t', ['lost', 'lost'], { key: 'k' })],
+  ['a delayed batch', 2, (pool) => pool.publishMany('t', ['lost', 'lost'], { delayMs: 60_000 })],
   ['a batch with ids', 2, (pool) => pool.publishMany('t', ['lost', 'b'], { ids: ['a', 'b'] })],
   ['the publishes of one turn', 9, (pool) => publishAll(pool, Array<string>(9).fill('lost'))],
   [
@@ -90,6 +92,43 @@ test("a pool's own id keeps the other headers, and is not inherited with them", 
   assert.deepEqual(message.headers, { '##id': message.publishId, tenant: 'x' })
   for (const body of ['b', 'c']) await pool.publish('t', body, { headers: message.headers })
   assert.equal(await stored(), 2)
+})
+
+test('an id changes neither headers nor body, and no two messages share one', async (t) => {
+  const { broker, address } = await startNode(t, { count: 1 })
+  await using pool = new ProducerPool({ nsqd: address })
+  const random = new Random(SEED)
+  const kinds = [
+    [{ headers: { a: 'é', b: [1] } }, { a: 'é', b: [1] }],
+    [{ headers: { omitted: undefined } }, {}],
+    [{ key: 'k' }, { '##key': 'k' }],
+    [{ delayMs: 1 }, { '##defer': '1' }],
+    [{ delayMs: 20 }, { '##defer': '20' }],
+  ] as const
+  const sent = new Map<string, object>()
+  const publishes = Array.from({ length: 200 }, () => {
+    const [options, headers] = random.pick(kinds)
+    const bodies = Array.from({ length: random.pick([1, 1, 3]) }, () => {
+      const body = String(sent.size).padEnd(random.pick([1, 3_000, 16_380, 70_000]), 'x')
+      sent.set(body, headers)
+      return body
+    })
+    if (bodies.length > 1) return pool.publishMany('t', bodies, options)
+    return pool.publish('t', bodies[0]!, options)
+  })
+  await Promise.all(publishes)
+  const received: Message[] = []
+  await using consumer = new Consumer({ nsqd: broker, topic: 't', channel: 'c', headers: true })
+  consumer.run((message) => void received.push(message))
+  await until('all have arrived', () => received.length === sent.size)
+  for (const { body, headers, publishId } of received) {
+    assert.match(
+      publishId!,
+      /^[\da-f]{8}-[\da-f]{4}-8[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{4}74737100$/,
+    )
+    assert.ok(sent.has(body.toString()))
+    assert.deepEqual(headers, { '##id': publishId, ...sent.get(body.toString()) })
+  }
 })
 
 test('the publishes of one turn share a command, and are sent again one by one', async (t) => {
@@ -136,6 +175,20 @@ test('a publish that is refused does not fail those that shared its command', as
   )
   assert.deepEqual(await Promise.all(results), ['OK', 'OK', 'E_PUB_FAILED', 'OK'])
   assert.equal(await stored(), 4)
+})
+
+test('messages around the size that leaves room for an id are published', async (t) => {
+  const { address, stored } = await startNode(t, { count: 1 })
+  await using pool = new ProducerPool({ nsqd: address })
+  // With these options, an id makes the headers and their length 49, 57 and 67 bytes long.
+  for (const [options, bytes] of [
+    [{}, 49],
+    [{ headers: { a: 123 } }, 57],
+    [{ delayMs: 60_000 }, 67],
+  ] as const)
+    for (const more of [0, 1])
+      await pool.publish('t', 'x'.repeat(1_048_576 - bytes + more), options)
+  assert.deepEqual([await stored(), pool.stats.connects], [6, 1])
 })
 
 test('messages that leave no room for a header are still published', async (t) => {
