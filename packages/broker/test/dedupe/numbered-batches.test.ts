@@ -55,7 +55,7 @@ function brokerWith(settings: Record<string, string | number>): MemoryBroker {
 function testEach(name: string, run: (settings: Record<string, string>) => unknown): void {
   for (const settings of WITHOUT_IDS)
     test(`${name}, with ${JSON.stringify(settings)}`, async () => {
-      await run(settings as Record<string, string>)
+      await run(settings)
     })
 }
 
