@@ -3,6 +3,7 @@
 import { setImmediate } from 'node:timers/promises'
 
 import type { Message } from '@tsq/client'
+import { sizeProblem } from '@tsq/protocol'
 import { guard, type Signature, checkCall } from '@tsq/protocol/calls'
 
 import { JOB_API, JOB_CALLS } from './arguments/api.ts'
@@ -34,6 +35,7 @@ export interface JobHost {
   readonly hasUnnamedSchedule: boolean
   /** Takes no jobs until nsqd holds the queue back for this long. Never rejects. */
   hold(delayMs: number): Promise<void>
+  onError(error: Error): void
 }
 
 /** The methods are bound, so a handler may destructure the job. */
@@ -44,6 +46,7 @@ export class MessageJob<Data> implements Job<Data> {
 
   readonly #message: Message<Data>
   readonly #host: JobHost
+  #hasLostProgress = false
 
   constructor(message: Message<Data>, host: JobHost) {
     this.#host = host
@@ -137,10 +140,16 @@ export class MessageJob<Data> implements Job<Data> {
   get updateProgress(): (progress: unknown) => Promise<void> {
     return checking(JOB_CALLS.updateProgress, (progress) => {
       const json = reportText('progress', progress)
+      const problem = sizeProblem('progress', json)
       const { heldLease, hasResponded } = this.#message
       if (heldLease === undefined && !hasResponded)
         refuse('job.updateProgress needs leases; omit leases: false')
-      if (!hasResponded) heldLease!.reportProgress(json)
+      if (problem === undefined && !hasResponded) heldLease!.reportProgress(json)
+      // A progress that has grown, as a list of errors does, must not fail its job.
+      if (problem !== undefined && !this.#hasLostProgress) {
+        this.#hasLostProgress = true
+        this.#host.onError(new Error(`job ${this.id} keeps its earlier progress: ${problem}`))
+      }
       return performance.now() - yieldedAtMs < TIME_SLICE_MS ? RESOLVED : yieldToEventLoop()
     })
   }

@@ -6,12 +6,9 @@ import { jsonText } from '@tsq/protocol/calls'
 
 import { parseWith } from './arguments/schemas.ts'
 
-/** @throws {ArgumentError} if the value is too large, or JSON has no form for it. */
+/** @throws {ArgumentError} if JSON has no form for the value. */
 export function reportText(kind: 'result' | 'progress', value: unknown): string {
-  const json = jsonText(`the ${kind}`, value, (text) => new ArgumentError('ERR_BODY_TYPE', text))
-  const problem = sizeProblem(kind, json)
-  if (problem !== undefined) throw new ArgumentError('ERR_BODY_TOO_BIG', problem)
-  return json
+  return jsonText(`the ${kind}`, value, (text) => new ArgumentError('ERR_BODY_TYPE', text))
 }
 
 /** A result that was stored, or a progress. */
@@ -47,7 +44,9 @@ export function withResult(
 
 function resultOf(value: unknown): HandlerResult {
   try {
-    return { json: value === undefined ? '' : reportText('result', value) }
+    const json = value === undefined ? '' : reportText('result', value)
+    const error = sizeProblem('result', json)
+    return error === undefined ? { json } : { error }
   } catch (error) {
     return { error: asError(error).message }
   }

@@ -339,7 +339,7 @@ export interface Job<Data = unknown> {
   /**
    * Reports any JSON value of up to 4 KiB to `watch()` and `find()`. Only the latest value counts, so it
    * may be called in a tight loop. It does not wait for nsqd, but lets the event loop run now and then. It
-   * throws at once for an invalid value.
+   * throws at once for a value that is no JSON. A larger value is left out, and emitted as `error`.
    */
   readonly updateProgress: (progress: unknown) => Promise<void>
 }

@@ -72,6 +72,7 @@ export class Worker<Data> implements QueueWorker {
       connector,
       hasUnnamedSchedule: settings.hasUnnamedSchedule,
       hold: (delayMs) => this.#hold(delayMs),
+      onError: (error) => settings.onError(error),
     }
     const { options } = settings
     this.#keepsJobs = options.closeTimeoutMs === undefined && connector.broker === undefined

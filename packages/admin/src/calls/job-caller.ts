@@ -43,6 +43,10 @@ export class JobCaller {
    * cannot do that says so, and changes nothing.
    */
   readonly #entries = new Map<string, string>()
+  /** For a topic without an entry, the call that is asking each node. It never rejects. */
+  readonly #searches = new Map<string, Promise<unknown>>()
+  /** The topics whose last search has found no node that answers for all. */
+  readonly #spread = new Set<string>()
   #connecting: Promise<Connected> | undefined
   #connected: Connected | undefined
   #discoveries = 0
@@ -60,6 +64,7 @@ export class JobCaller {
   suggest(topic: string, node: string): void {
     if (this.#entries.size >= MAX_TOPICS) this.#entries.clear()
     this.#entries.set(topic, node)
+    this.#spread.delete(topic)
   }
 
   /**
@@ -73,6 +78,9 @@ export class JobCaller {
     if (this.#isClosed) throw new AdminError('CLOSED', 'the connection is closed')
     const connected = this.#connected ?? (await this.#connect())
     const { requests, onlyNode } = connected
+    // Let one of many simultaneous calls find the entry, since each search asks every node.
+    const search = this.#searches.get(call.topic)
+    if (search !== undefined) await search
     const node = onlyNode ?? (spansNodes(call) ? undefined : this.#entries.get(call.topic))
     if (node === undefined) return this.#askEach(connected, call, options)
     let reply: JobReply
@@ -122,7 +130,7 @@ export class JobCaller {
     this.#connecting?.then(({ transport }) => transport.close()).catch(() => undefined)
   }
 
-  async #askEach(
+  #askEach(
     { transport, requests }: Connected,
     call: JobCall,
     options: AskOptions = {},
@@ -130,9 +138,22 @@ export class JobCaller {
     const send = (node: string, one: JobCall): Promise<JobReply> =>
       requests.send(node, one, this.#forEachNode)
     const each = new EachNode(transport, send, call.topic, this.#discoveries++)
-    const answer = await each.answer(call, options)
-    if (each.entry !== undefined) this.suggest(call.topic, each.entry)
-    return answer
+    const { topic } = call
+    const search = each.answer(call, options).then((answer) => {
+      if (each.entry !== undefined) this.suggest(topic, each.entry)
+      else this.#noteSpread(topic)
+      return answer
+    })
+    if (!this.#spread.has(topic) && !this.#searches.has(topic)) {
+      const end = (): boolean => this.#searches.delete(topic)
+      this.#searches.set(topic, search.then(end, end))
+    }
+    return search
+  }
+
+  #noteSpread(topic: string): void {
+    if (this.#spread.size >= MAX_TOPICS) this.#spread.clear()
+    this.#spread.add(topic)
   }
 
   #connect(): Promise<Connected> {

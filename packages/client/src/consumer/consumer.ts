@@ -196,6 +196,10 @@ export class Consumer<Data = unknown>
           this.#deliveries.check()
           this.#handlers?.checkLimit()
         }
+        // A job beyond `maxInFlight` would wait for a long one here, while another worker may be idle.
+        const { ready } = this.#subscriptions
+        this.#deliveries.returnSome(ready.excess)
+        ready.rebalance()
         this.#handlers?.schedule()
         this.#shutdown?.onProgress()
       },

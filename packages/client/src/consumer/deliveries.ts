@@ -177,6 +177,15 @@ export class Deliveries {
     }
   }
 
+  /** Returns up to `count` waiting messages to nsqd. */
+  returnSome(count: number): void {
+    for (let left = Math.min(count, this.#waiting.length); left > 0; left--) {
+      const message = this.#waiting.shift()!
+      if (isLost(message, performance.now())) message.drop()
+      else message.returnUnread()
+    }
+  }
+
   stop(): void {
     clearInterval(this.#timer)
   }

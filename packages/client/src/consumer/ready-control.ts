@@ -68,6 +68,8 @@ export class ReadyControl {
   #backoffAlarm: Alarm | undefined
   #turnAlarm: Alarm | undefined
   #isBusyNext = false
+  /** Whether RDY is withheld for the messages that connections have beyond their shares. */
+  #hasSurplus = false
 
   constructor(clock: Clock, settings: ReadySettings, hooks: ReadyHooks) {
     this.#clock = clock
@@ -149,6 +151,27 @@ export class ReadyControl {
     if (count === this.#reserved) return
     this.#reserved = count
     this.#distribute()
+  }
+
+  /** How many more messages are in flight than `maxInFlight` allows; 0 while deliveries are held back anyway. */
+  get excess(): number {
+    const limit = this.#limit()
+    if (limit === 0 || this.#phase !== 'normal') return 0
+    let inFlight = 0
+    for (const peer of this.#shares.keys()) inFlight += peer.inFlight
+    return Math.max(inFlight - limit, 0)
+  }
+
+  /**
+   * Gives the other connections less while one has more messages in flight than its share, as the
+   * first has when a second connects. A caller must repeat this until those messages are settled.
+   */
+  rebalance(): void {
+    if (this.#turnAlarm !== undefined) return
+    let hasSurplus = false
+    for (const { peer, rdy } of this.#shares.values()) hasSurplus ||= peer.inFlight > rdy
+    this.#hasSurplus ||= hasSurplus
+    if (this.#hasSurplus) this.#distribute()
   }
 
   pause(): void {
@@ -234,16 +257,33 @@ export class ReadyControl {
     }
     this.#turnAlarm?.cancel()
     this.#turnAlarm = undefined
-    const each = peers === 0 ? 0 : Math.floor(limit / peers)
-    let extra = peers === 0 ? 0 : limit % peers
     const raises: (() => void)[] = []
-    for (const share of this.#shares.values()) {
-      const count = Math.min(each + (extra-- > 0 ? 1 : 0), share.peer.maxRdyCount)
+    for (const [share, count] of this.#countsFor(limit)) {
       if (count > share.rdy) raises.push(() => this.#send(share, count))
       else this.#send(share, count)
     }
     // Lower some before raising others, so that the sum never exceeds the limit.
     for (const raise of raises) raise()
+  }
+
+  #countsFor(limit: number): Map<Share, number> {
+    const peers = this.#shares.size
+    const counts = new Map<Share, number>()
+    let surplus = 0
+    for (const share of this.#shares.values()) {
+      const even = Math.floor(limit / peers) + (counts.size < limit % peers ? 1 : 0)
+      const count = Math.min(even, share.peer.maxRdyCount)
+      counts.set(share, count)
+      surplus += Math.max(share.peer.inFlight - count, 0)
+    }
+    this.#hasSurplus &&= surplus > 0
+    if (!this.#hasSurplus) return counts
+    for (const [share, count] of counts) {
+      const withheld = Math.min(surplus, Math.max(count - share.peer.inFlight, 0))
+      counts.set(share, count - withheld)
+      surplus -= withheld
+    }
+    return counts
   }
 
   #send(share: Share, count: number): void {

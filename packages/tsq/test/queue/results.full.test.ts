@@ -205,13 +205,21 @@ test('a watch needs no records to tell how its job has ended', async (t) => {
   }
 })
 
-test('a progress that is too large or no JSON throws, also in a test job', () => {
-  const { updateProgress } = createTestJob({ data: 1 })
+test('a progress that is too large is reported once, and one that is no JSON throws', async (t) => {
+  const { open, reports } = await setUp(t)
+  const queue = open(KEPT)
+  queue.work(async ({ updateProgress }) => {
+    for (const size of [4_094, 4_095, 5_000]) await updateProgress('x'.repeat(size))
+    await until('the progress', async () => (await queue.find('a'))!.progress === 'x'.repeat(4_094))
+    return 'done'
+  })
+  await queue.add(1, { id: 'a' })
+  assert.equal(await queue.result('a'), 'done')
+  assert.match(reports.join('\n'), /^job a keeps its earlier progress: .*4097 bytes as JSON.*$/)
   assert.throws(
-    () => updateProgress('x'.repeat(4_095)),
-    /4097 bytes as JSON, and the limit is 4096/,
+    () => createTestJob({ data: 1 }).updateProgress(undefined),
+    /cannot be written as JSON/,
   )
-  assert.throws(() => updateProgress(undefined), /cannot be written as JSON/)
 })
 
 const REACTIONS: Record<string, (job: Job) => unknown> = {

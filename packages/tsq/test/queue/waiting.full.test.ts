@@ -4,9 +4,10 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
 
+import { SimulatedMachine } from '@tsq/nsqd/testing'
 import { findFreePort, SEED, until } from '@tsq/testing'
 
-import { Queue } from '../../src/index.ts'
+import { Queue, type QueueConnection } from '../../src/index.ts'
 import { preload } from '../contract/simulated/preload.ts'
 import { Process } from '../contract/simulated/process.ts'
 import { SETUPS, SimulatedSetup } from '../contract/simulated/setups.ts'
@@ -110,6 +111,7 @@ for (const name of ['partitioned', 'discovered', 'replicated', 'independent']) {
         await updateProgress(data)
         if (data % 2 === 1) await once(signal, 'abort')
         else await process.loop.sleep(3_000)
+        signal.throwIfAborted()
         return data
       }
       const follow = async (data: number): Promise<unknown> => {
@@ -125,3 +127,25 @@ for (const name of ['partitioned', 'discovered', 'replicated', 'independent']) {
     })
   })
 }
+
+async function inCluster(play: (connection: QueueConnection, process: Process) => Promise<void>) {
+  await preload()
+  const process = new Process(SEED)
+  await process.run(async () => {
+    await using setup = await SimulatedSetup.start(process, SETUPS['discovered']!)
+    await play(setup.queue!, process)
+  })
+}
+
+test('many simultaneous first waits survey the cluster once', (t) =>
+  inCluster(async (connection, { loop }) => {
+    await using queue = new Queue('jobs', { connection, keepResults: true })
+    await queue.add(1, { id: 'a' })
+    const { mock } = t.mock.method(SimulatedMachine.prototype, 'request')
+    const results = Promise.all(Array.from({ length: 300 }, () => queue.result('a')))
+    await loop.sleep(2_000)
+    const surveys = mock.calls.filter(({ arguments: [, target] }) => target.startsWith('/stats'))
+    assert.ok(surveys.length <= 6, `${surveys.length} requests for /stats`)
+    queue.work(() => 7)
+    assert.deepEqual(new Set(await results), new Set([7]))
+  }))
