@@ -312,7 +312,7 @@ func (c *Client) scopes(ctx context.Context) ([]*node, error) {
 	if len(c.nodes) == 1 {
 		return anyNode, nil
 	}
-	if n := c.pick(c.nodes[0]); !n.isStale.Load() && n.info.Load() != nil && n.isReplicated() {
+	if n := c.pick(c.nodes[0]); n.hasFreshInfo() && n.isReplicated() {
 		return anyNode, nil
 	}
 	scopes := anyNode

@@ -11,11 +11,12 @@ import (
 
 // A declaredTopic is what a client has declared, so that it creates no deleted topic without that.
 type declaredTopic struct {
-	client   *Client
-	name     string
-	missing  atomic.Bool
-	mu       sync.Mutex
-	channels []declaredChannel // the latest last, since each can change the topic's settings
+	client       *Client
+	name         string
+	missing      atomic.Bool
+	restorations atomic.Int64 // how often it was declared again because it was missing
+	mu           sync.Mutex
+	channels     []declaredChannel // the latest last, since each can change the topic's settings
 }
 
 type declaredChannel struct {
@@ -47,22 +48,35 @@ func (c *Client) remember(topic, channel string, settings Settings) {
 // whileDeclared repeats the declarations, and then the request, if the topic or a channel is missing.
 func (t *declaredTopic) whileDeclared(send attempt) attempt {
 	return func(ctx context.Context, n *node) error {
+		restorations := t.restorations.Load()
 		if !t.missing.Load() {
 			if err := send(ctx, n); !isMissing(err) {
 				return err
 			}
-			t.missing.Store(true)
 		}
-		if err := t.declareAgain(ctx, n); err != nil {
+		if err := n.shareStep(ctx, stepName{t, "declaration"}, func() error { return t.restore(ctx, n, restorations) }); err != nil {
 			return err
 		}
-		t.missing.Store(false)
 		err := send(ctx, n)
 		if isMissing(err) {
 			asError(err).temporary = true // a node behind a load balancer has yet to learn of the topic
 		}
 		return err
 	}
+}
+
+// restore does nothing if another call has restored the topic since the count was read.
+func (t *declaredTopic) restore(ctx context.Context, n *node, restorations int64) error {
+	if t.restorations.Load() != restorations {
+		return nil
+	}
+	t.missing.Store(true)
+	if err := t.declareAgain(ctx, n); err != nil {
+		return err
+	}
+	t.missing.Store(false)
+	t.restorations.Add(1)
+	return nil
 }
 
 func (t *declaredTopic) declareAgain(ctx context.Context, n *node) error {

@@ -27,8 +27,15 @@ func (n *node) isReplicated() bool { return n.info.Load().Peers != nil }
 // takesBatches is false for a proxy without the route, until /info has been read again.
 func (n *node) takesBatches() bool { return n.lacksBatches.Load() != n.info.Load() }
 
-// learn reads /info, and checks that this is an nsqd that ignores none of the library's parameters.
+var infoStep = stepName{what: "request for /info"}
+
+// learn reads /info, together with any other call that needs it.
 func (n *node) learn(ctx context.Context) error {
+	return n.shareStep(ctx, infoStep, func() error { return n.readInfo(ctx) })
+}
+
+// readInfo checks that this is an nsqd that ignores none of the library's parameters.
+func (n *node) readInfo(ctx context.Context) error {
 	var body json.RawMessage
 	err := n.sendJSON(ctx, "GET", "/info", nil, nil, &body)
 	if hasCode(err, "NOT_FOUND") && strings.Count(n.url, "/") > 2 {
@@ -62,14 +69,21 @@ func (n *node) learn(ctx context.Context) error {
 	return n.foreign("/info", body)
 }
 
-// refresh reads /info again after a failure. Whatever decides by it calls this first. A repeated
-// publish or a renewal does not, so that it depends on no second request.
+// refresh reads /info if it is unknown, and again after a failure. Whatever decides by it calls this first.
+// A repeated publish or a renewal does not, so that it depends on no second request.
 func (n *node) refresh(ctx context.Context) error {
-	if !n.isStale.Load() {
+	if n.hasFreshInfo() {
 		return nil
 	}
-	return n.learn(ctx)
+	return n.shareStep(ctx, infoStep, func() error {
+		if n.hasFreshInfo() {
+			return nil // another call has just read it
+		}
+		return n.readInfo(ctx)
+	})
 }
+
+func (n *node) hasFreshInfo() bool { return n.info.Load() != nil && !n.isStale.Load() }
 
 func (n *node) wrongAddress(what string) error { return n.unsupported(what + "; " + useHTTPPort) }
 

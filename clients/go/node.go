@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -40,6 +41,7 @@ type node struct {
 	failing      atomic.Bool
 	probing      atomic.Bool
 	down         atomic.Bool // from a sign that nsqd is not running, until it responds
+	steps        sync.Map    // of *sharedStep, by stepName
 
 	// The job calls of all queues share these.
 	reads, changes *sharer[*encodedCall, *callReply]
@@ -62,7 +64,7 @@ func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duratio
 func (n *node) try(ctx context.Context, timeout time.Duration, send attempt) error {
 	ctx = context.WithValue(ctx, timeoutKey{}, timeout)
 	if n.info.Load() == nil {
-		if err := n.learn(ctx); err != nil {
+		if err := n.refresh(ctx); err != nil {
 			return err
 		}
 	}

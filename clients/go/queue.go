@@ -63,6 +63,7 @@ type Queue[T any] struct {
 	invalid        error        // what is wrong with its options
 	declaring      sync.Map     // see declareInBackground
 	incarnation    atomic.Value // a string that identifies the topic, from the last declaration
+	deletions      atomic.Int64 // how often the queue was found to be missing
 	isReplicated   atomic.Bool  // whether a declaration has ever shown that
 	confirmsAtOnce atomic.Bool  // as of the last declaration
 	keys           keyUse
@@ -176,15 +177,12 @@ func (q *Queue[T]) whileDeclared(send attempt) attempt {
 		if err := q.declare(ctx, n); err != nil {
 			return err
 		}
+		deletions := q.deletions.Load()
 		err := send(ctx, n)
 		if hasCode(err, "IDS_NOT_TRACKED", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND") {
 			// The topic was deleted, or a node behind a load balancer has yet to learn of it.
-			q.incarnation.Store("")
-			for _, state := range q.states {
-				state.declared.Store(false)
-				for _, setting := range settingForHeader {
-					state.enabled.Delete(setting)
-				}
+			if q.deletions.CompareAndSwap(deletions, deletions+1) { // or another call has noticed it first
+				q.forgetDeclarations()
 			}
 			asError(err).temporary = true
 		}
@@ -192,9 +190,27 @@ func (q *Queue[T]) whileDeclared(send attempt) attempt {
 	}
 }
 
+func (q *Queue[T]) forgetDeclarations() {
+	q.incarnation.Store("")
+	for _, state := range q.states {
+		state.declared.Store(false)
+		for _, setting := range settingForHeader {
+			state.enabled.Delete(setting)
+		}
+	}
+}
+
 func (q *Queue[T]) declare(ctx context.Context, n *node) error {
 	if q.states[n].declared.Load() || q.invalid != nil {
 		return q.invalid
+	}
+	err := n.shareStep(ctx, stepName{q, "declaration"}, func() error { return q.sendDeclaration(ctx, n) })
+	return explainName(err, q.topic, q.channel)
+}
+
+func (q *Queue[T]) sendDeclaration(ctx context.Context, n *node) error {
+	if q.states[n].declared.Load() {
+		return nil // another call has just sent it
 	}
 	query := channelQuery(q.topic, q.channel)
 	query.Set("queue", "true")
@@ -213,7 +229,7 @@ func (q *Queue[T]) declare(ctx context.Context, n *node) error {
 	}
 	reply, err := q.client.declare(ctx, n, query, wanted)
 	if err != nil {
-		return explainName(err, q.topic, q.channel)
+		return err
 	}
 	q.incarnation.Store(reply.Incarnation)
 	if reply.Durability == "replicated" && !q.isReplicated.Swap(true) {
@@ -253,14 +269,25 @@ func (q *Queue[T]) enable(ctx context.Context, n *node, settings []string) error
 		if _, isEnabled := q.states[n].enabled.Load(setting); isEnabled {
 			continue
 		}
-		reply, err := q.client.declare(ctx, n, channelQuery(q.topic, q.channel), declaration{Defaults: Settings{setting: "yes"}})
+		err := n.shareStep(ctx, stepName{q, "declaration of " + setting}, func() error { return q.sendDefault(ctx, n, setting) })
 		if err != nil {
 			return err
 		}
-		if reply.Settings[setting] != "yes" {
-			q.client.log.Warn("tsq: an option of a job has no effect with "+setting+"=no", "topic", q.topic)
-		}
-		q.states[n].enabled.Store(setting, true)
 	}
+	return nil
+}
+
+func (q *Queue[T]) sendDefault(ctx context.Context, n *node, setting string) error {
+	if _, isEnabled := q.states[n].enabled.Load(setting); isEnabled {
+		return nil // another call has just sent it
+	}
+	reply, err := q.client.declare(ctx, n, channelQuery(q.topic, q.channel), declaration{Defaults: Settings{setting: "yes"}})
+	if err != nil {
+		return err
+	}
+	if reply.Settings[setting] != "yes" {
+		q.client.log.Warn("tsq: an option of a job has no effect with "+setting+"=no", "topic", q.topic)
+	}
+	q.states[n].enabled.Store(setting, true)
 	return nil
 }

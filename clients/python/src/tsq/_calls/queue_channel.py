@@ -10,6 +10,7 @@ from typing import TypeVar
 
 from .._errors import RefusedError, TsqError, UnavailableError
 from .._http.node import Node
+from .._http.shared_steps import share_step
 from .._http.transport import Attempt, Transport
 from .._http.waiting import Waiter, run
 from .._models import Json
@@ -29,7 +30,7 @@ UNDECLARED = ("IDS_NOT_TRACKED", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
 class QueueChannel(Channel):
     """A queue's channel. It is declared at each address before its use, and after a deletion.
 
-    Threads share it without a lock. At worst, two of them send the same declaration.
+    Simultaneous calls share each declaration.
     """
 
     def __init__(
@@ -48,6 +49,8 @@ class QueueChannel(Channel):
         self._declare_schedules_at = 0.0
         self._incarnation: str | None = None
         self._declared: dict[Node, Needs] = {}
+        self._deletions = 0
+        """How often the queue was found to be missing."""
         self._declaring: PerProcess[set[Needs]] = PerProcess(set)
         self.settings_in_effect: Json = {}
         """As the latest declaration has found them. Empty before the first."""
@@ -166,41 +169,61 @@ class QueueChannel(Channel):
     ) -> T:
         await self._declare_settings(needs, node, waiter)
         if self._declare_schedules_at <= time.monotonic():
-            try:
-                await self._declare_schedules(node, waiter)
-            except UnavailableError as error:
-                # They may belong to a node that is down, and jobs need not wait for that.
-                log.warning("%s: cannot declare the schedules yet: %s", self.topic, str(error))
-                self._declare_schedules_at = time.monotonic() + 2 * self.transport.lease
+            try_schedules = partial(self._try_schedules, node, waiter)
+            await share_step((self, node, "schedules"), node.url, waiter, try_schedules)
+        deletions = self._deletions
         try:
             return await send(node, waiter)
         except RefusedError as error:
             if error.code not in UNDECLARED:
                 raise
             # The topic was deleted, or a node behind a load balancer has yet to learn of it.
-            self._incarnation = None
-            self._declared.clear()
-            self._declare_schedules_at = 0
+            if deletions == self._deletions:  # Otherwise another call has noticed it first.
+                self._deletions += 1
+                self._incarnation = None
+                self._declared.clear()
+                self._declare_schedules_at = 0
             raise UnavailableError(error.code, error.detail) from error
 
     async def _declare_settings(self, needs: Needs, node: Node, waiter: Waiter) -> None:
-        if (enabled := self._declared.get(node)) is None:
-            # With `repeat`, nsqd keeps what newer code has declared in the meantime.
-            repeat = {"repeat": known} if (known := self._incarnation) else {}
-            declaration: Json = {"settings": self.settings, **self._version}
-            # nsqd warns of schedules that a queue gets only after its first declaration.
-            if self._schedules is not None and await self._covers_all(node, waiter):
-                declaration["schedules"] = self._schedules
-            declared = await self.declare(node, waiter, declaration, queue="true", **repeat)
-            self._incarnation = declared["incarnation"]
-            await self._divide_rate(declared["settings"], node, waiter)
-            enabled = self._declared[node] = frozenset()
-        if missing := needs - enabled:
-            declared = await self.declare(node, waiter, {"defaults": dict.fromkeys(missing, "yes")})
-            for name in missing:
-                if declared["settings"][name] != "yes":
-                    log.warning("%s: a job's option has no effect with %s=no", self.topic, name)
+        if node not in self._declared:
+            declare = partial(self._declare_queue, node, waiter)
+            await share_step((self, node, "queue"), node.url, waiter, declare)
+        if needs and (missing := needs - self._declared.get(node, frozenset())):
+            enable = partial(self._enable, missing, node, waiter)
+            await share_step((self, node, missing), node.url, waiter, enable)
+
+    async def _declare_queue(self, node: Node, waiter: Waiter) -> None:
+        if node in self._declared:
+            return  # Another thread has just done it.
+        # With `repeat`, nsqd keeps what newer code has declared in the meantime.
+        repeat = {"repeat": known} if (known := self._incarnation) else {}
+        declaration: Json = {"settings": self.settings, **self._version}
+        # nsqd warns of schedules that a queue gets only after its first declaration.
+        if self._schedules is not None and await self._covers_all(node, waiter):
+            declaration["schedules"] = self._schedules
+        declared = await self.declare(node, waiter, declaration, queue="true", **repeat)
+        self._incarnation = declared["incarnation"]
+        await self._divide_rate(declared["settings"], node, waiter)
+        self._declared.setdefault(node, frozenset())
+
+    async def _enable(self, needs: Needs, node: Node, waiter: Waiter) -> None:
+        if needs <= self._declared.get(node, frozenset()):
+            return  # Another thread has just done it.
+        declared = await self.declare(node, waiter, {"defaults": dict.fromkeys(needs, "yes")})
+        for name in needs:
+            if declared["settings"][name] != "yes":
+                log.warning("%s: a job's option has no effect with %s=no", self.topic, name)
+        if (enabled := self._declared.get(node)) is not None:
             self._declared[node] = enabled | needs
+
+    async def _try_schedules(self, node: Node, waiter: Waiter) -> None:
+        try:
+            await self._declare_schedules(node, waiter)
+        except UnavailableError as error:
+            # They may belong to a node that is down, and jobs need not wait for that.
+            log.warning("%s: cannot declare the schedules yet: %s", self.topic, str(error))
+            self._declare_schedules_at = time.monotonic() + 2 * self.transport.lease
 
     async def _divide_rate(self, settings: Json, node: Node, waiter: Waiter) -> None:
         """Nodes that do not replicate cannot count a rate together, so each gets a share."""

@@ -1,9 +1,11 @@
 """Remembers what a client has declared, so that it creates no deleted topic without that."""
 
+from functools import partial
 from typing import TypeVar
 
 from .._errors import RefusedError, UnavailableError
 from .._http.node import Node
+from .._http.shared_steps import share_step
 from .._http.transport import Attempt, Transport
 from .._http.waiting import Waiter
 from .._models import Json
@@ -21,6 +23,7 @@ class DeclaredTopic:
         self._settings: dict[str, Json] = {}
         self._channels: dict[str, None] = {}
         self._is_missing = False
+        self._restorations = 0
 
     @property
     def channels(self) -> str:
@@ -37,17 +40,23 @@ class DeclaredTopic:
             channel = Channel(self._transport, self._name, name)
             await channel.declare(node, waiter, {"settings": settings})
 
+    async def _restore(self, node: Node, waiter: Waiter) -> None:
+        await self.declare_again(node, waiter)
+        self._restorations += 1
+        self._is_missing = False
+
     async def while_declared(self, send: Attempt[T], node: Node, waiter: Waiter) -> T:
         was_missing = self._is_missing
         if was_missing:
-            await self.declare_again(node, waiter)
-            self._is_missing = False
+            await share_step((self, node), node.url, waiter, partial(self._restore, node, waiter))
+        restorations = self._restorations
         try:
             return await send(node, waiter)
         except RefusedError as error:
             if error.code not in _MISSING:
                 raise
-            self._is_missing = True
+            if restorations == self._restorations:  # Otherwise the refusal is out of date.
+                self._is_missing = True
             if was_missing:  # A node behind a load balancer has yet to learn of the topic.
                 raise UnavailableError(error.code, error.detail) from error
         return await self.while_declared(send, node, waiter)

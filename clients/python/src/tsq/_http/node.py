@@ -16,6 +16,7 @@ from .._runtime import PerProcess, log, printable
 from . import origin
 from .connection import Pool
 from .response import BadResponse, TcpProtocol
+from .shared_steps import share_step
 from .waiting import Waiter
 
 Tls = ssl.SSLContext | str | os.PathLike[str]
@@ -75,6 +76,10 @@ class Node:
         return await self.read_info(waiter)
 
     async def read_info(self, waiter: Waiter) -> Json:
+        await share_step((self, "info"), self.url, waiter, partial(self._learn, waiter))
+        return self.known_info
+
+    async def _learn(self, waiter: Waiter) -> None:
         """Check that this is an nsqd that ignores none of the library's parameters."""
         try:
             info = await self.send_json("GET", "/info", waiter)
@@ -87,7 +92,6 @@ class Node:
             daemon = origin.other_daemon(info)
             raise self._not_from_nsqd("/info") if daemon is None else self._wrong_port(daemon)
         self.known_info, self._may_have_restarted = info, False
-        return info
 
     async def send_json(
         self,
