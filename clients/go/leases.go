@@ -28,6 +28,7 @@ type lease struct {
 
 	keepsResult, isLastAttempt bool
 	isCancelled                atomic.Bool
+	hasValue                   atomic.Bool            // whether a handler from Returning has returned without an error
 	result                     atomic.Pointer[report] // without its token
 	progress                   atomic.Pointer[string]
 

@@ -36,13 +36,20 @@ type report struct {
 //
 // A result is JSON of up to 1 MiB. If it cannot be stored, that is logged and reported to the
 // caller, and the job is finished anyway.
+//
+// After [ErrCancelled], a nil error means that the handler has completed, so its job is finished,
+// with or without KeepResults. To stop halfway, return an error, such as that of ctx.
 func Returning[T, R any](handler func(context.Context, *Job[T]) (R, error)) func(context.Context, *Job[T]) error {
 	if handler == nil {
 		return nil
 	}
 	return func(ctx context.Context, job *Job[T]) error {
 		value, err := handler(ctx, job)
-		if l := leaseOf(ctx); err == nil && l != nil && l.keepsResult {
+		l := leaseOf(ctx)
+		if l == nil {
+			return err
+		}
+		if l.hasValue.Store(err == nil); err == nil && l.keepsResult {
 			if text, err := reportText("result", value, maxResultBytes); err != nil {
 				l.result.Store(&report{ResultError: shortened(err.Error())})
 			} else {

@@ -113,3 +113,38 @@ func TestProgressIsCheckedThrottledAndRepeated(t *testing.T) {
 	}))
 	equal(t, last, tsq.Cancelled)
 }
+
+func TestOnlyAValueCompletesACancelledJob(t *testing.T) {
+	for result, keepsResults := range map[string]bool{"7": true, "": false} {
+		t.Run(result, func(t *testing.T) {
+			s := newStage(t, &tsq.QueueOptions{KeepResults: keepsResults})
+			s.add(2)
+			defer s.start(tsq.WorkOptions{}, tsq.Returning(func(ctx context.Context, job *tsq.Job[int]) (int, error) {
+				must(s.queue.CancelRunning(background, job.ID))
+				<-ctx.Done()
+				return 7, []error{nil, ctx.Err()}[job.Data]
+			}))()
+			s.await(1, tsq.Cancelled)
+			first := s.server.Jobs("q")[0]
+			equal(t, []any{first.State, first.Result}, []any{tsq.Finished, result})
+		})
+	}
+}
+
+func TestAJobWithTheIDOfAStoppingOneRunsAfterIt(t *testing.T) {
+	s := newStage(t, nil)
+	add := func() tsq.AddStatus { return must(s.queue.Add(background, 1, &tsq.AddOptions{ID: "a"})).Status }
+	s.addWithID("a", 0)
+	defer s.start(tsq.WorkOptions{Concurrency: 2}, func(ctx context.Context, job *tsq.Job[int]) error {
+		if job.Data == 1 {
+			equal(t, s.count(tsq.Cancelled), 1)
+			return nil
+		}
+		equal(t, add(), tsq.StatusDuplicate)
+		must(s.queue.CancelRunning(background, "a"))
+		equal(t, []tsq.AddStatus{add(), add()}, []tsq.AddStatus{tsq.StatusAdded, tsq.StatusDuplicate})
+		<-ctx.Done()
+		return nil
+	})()
+	s.await(1, tsq.Finished)
+}

@@ -113,7 +113,8 @@ func (w *worker) responseTo(l *lease, err error, stack string) response {
 		}
 		return tooLong
 	}
-	if err == nil && !wasStopped {
+	// A value shows that the handler has completed, even if it has seen its job's cancellation.
+	if err == nil && (!wasStopped || l.isCancelled.Load() && l.hasValue.Load()) {
 		w.reportBadResult(l, orZero(l.result.Load()).ResultError)
 		return finish
 	}

@@ -184,6 +184,9 @@ func (s *Server) add(t *topic, m message) bool {
 }
 
 func (s *Server) isIDTaken(earlier *job, m message) bool {
+	if earlier.State == tsq.Running && earlier.isStopping {
+		return false // the new job waits for that run
+	}
 	if earlier.topic.queueChannel != "" {
 		return m.Headers["##reuse"] == "" || earlier.hasNotStarted() || earlier.State == tsq.Running
 	}

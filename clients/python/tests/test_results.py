@@ -230,6 +230,10 @@ def test_django_reads_results(site):
         assert answer.get_result(slow.id).status == "RUNNING"
         assert backend.queue().cancel(slow.id, running=True) == "stopping"
         assert "cancelled" in ended(slow).errors[0].traceback
+        late = answer.enqueue("commit")
+        next(job for job in backend.queue().watch(late.id) if job.progress)
+        assert backend.queue().cancel(late.id, running=True) == "stopping"
+        assert ended(late).return_value == "commit"
         try:
             backend.get_result("none")
         except Exception as error:
@@ -237,5 +241,5 @@ def test_django_reads_results(site):
         else:
             assert False
     """)
-    statuses = worker.printed(r"answer is (\w+)", 4)
-    assert statuses[1:] == ["READY", "FAILED", "FAILED"]
+    statuses = worker.printed(r"answer is (\w+)", 5)
+    assert statuses[1:] == ["READY", "FAILED", "FAILED", statuses[0]]

@@ -96,6 +96,9 @@ func doJob(ctx context.Context, job *tsq.Job[testJob]) error {
 		select {}
 	}
 	if data.Ms > 0 && !workUnlessStopped(ctx, data) {
+		if context.Cause(ctx) == tsq.ErrCancelled {
+			return ctx.Err() // a nil error would complete the job
+		}
 		return nil
 	}
 	say("end", data.To, object{})

@@ -48,6 +48,10 @@ class Entry:
     on_cancelled: Callable[[], object] | None = None
 
     @property
+    def is_stopping(self) -> bool:
+        return self.state == "running" and self.notices.is_cancelled
+
+    @property
     def awaited_run(self) -> "Entry | None":
         earlier = self.earlier
         while earlier is not None and earlier.state == "replaced":
@@ -130,9 +134,11 @@ class FakeTopic:
         if (earlier := self._by_id.get(job.id)) is not None:
             is_recent = self._clock.now - earlier.added < _JOB_ID_SECONDS
             is_kept = is_recent and "##reuse" not in job.headers
-            if not job.replace and (is_kept or earlier.state in ("waiting", "running")):
+            is_taken = is_kept or earlier.state in ("waiting", "running")
+            if is_taken and not job.replace and not earlier.is_stopping:
                 return "duplicate"
-            if earlier.state == "running" and job.replace != "after" and transaction is None:
+            may_follow = not job.replace or job.replace == "after" or transaction is not None
+            if earlier.state == "running" and not may_follow:
                 return "running"
             if earlier.state == "waiting":
                 earlier.state = status = "replaced"

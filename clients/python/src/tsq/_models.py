@@ -68,9 +68,22 @@ class Notices:
     """The fields for its finish."""
     progress: str | None = None
     on_progress: Callable[[], object] | None = None
+    has_value: bool = False
+    """Whether the handler has returned anything but None."""
+
+    @property
+    def has_outrun_cancellation(self) -> bool:
+        """A value shows that the handler has completed, even if it has seen its cancellation."""
+        return self.is_cancelled and self.has_value
+
+    @property
+    def may_be_half_done(self) -> bool:
+        """For a handler that has returned."""
+        return self.has_seen_loss and not self.has_outrun_cancellation
 
     def keep(self, value: object) -> None:
         """Take what the handler has returned. The first value counts."""
+        self.has_value |= value is not None
         if self.keeps_result and self.result is None:
             self.result = result_fields(value, self.encoder)
 
@@ -119,7 +132,7 @@ class Delivery:
     published_ms: int | None = field(default=None, compare=False)
     """When nsqd has stored it, in Unix milliseconds."""
     lease_lost: _LeaseLost = field(default=_LeaseLost(), repr=False, compare=False)
-    """Becomes true when another worker may get it, or it is cancelled. Return or raise then."""
+    """True once another worker may get it, or it is cancelled. Raise or return None then."""
 
     if not TYPE_CHECKING:
 
@@ -188,7 +201,10 @@ class Job(Delivery, Generic[Data]):
 
     @property
     def cancelled(self) -> bool:
-        """Whether a caller has cancelled the job while it runs. Return or raise then."""
+        """Whether a caller has cancelled the job while it runs.
+
+        To stop, raise or return None. A handler that returns a value has completed its job.
+        """
         return self._notices.is_cancelled and self.lease_lost
 
     @property

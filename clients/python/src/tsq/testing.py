@@ -108,7 +108,8 @@ class FakeServer:
 
     def _due(self, queue: str) -> Iterator[Entry]:
         for _ in range(_MAX_RUNS):
-            due = [one for one in self._pending(queue, "queue") if one.due <= self._clock.now]
+            pending = self._pending(queue, "queue")
+            due = [one for one in pending if one.due <= self._clock.now and not one.awaited_run]
             if not due or (topic := self._topic(queue)).is_paused or topic.is_held:
                 return
             yield min(due, key=_rank)
@@ -139,7 +140,7 @@ class FakeServer:
             if entry.state == "waiting":
                 raise
         else:
-            if entry.notices.has_seen_loss:
+            if entry.notices.may_be_half_done:
                 topic.end_cancelled(entry)
                 return
             entry.state = "finished"

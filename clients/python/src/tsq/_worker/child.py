@@ -261,7 +261,7 @@ class _Child:
     def _start(self, received: Json, run: Run) -> Response | Remainder:
         def interrupt() -> None:
             # A handler that has seen `lease_lost` is already cleaning up.
-            if run.must_end and not run.has_seen_loss:
+            if run.must_end and not run.has_seen_loss and not run.has_outrun_cancellation:
                 run.has_seen_loss = True
                 raise Interrupted
 

@@ -127,11 +127,10 @@ class Handlers:
             return TOO_LONG
         if error is not None and isinstance(error := unwrap(error), Postpone):
             return _postponement(error)
-        # A handler that was told to stop may have returned with its work half done.
-        if run.has_seen_loss:
-            return INTERRUPTED
-        if error is None:
+        if error is None and not run.may_be_half_done:
             return FINISH if run.result is None else (FINISH[0], run.result)
+        if error is None or run.has_seen_loss:
+            return INTERRUPTED
         if isinstance(error, Unhandled):
             return "/postpone", {"reason": "unhandled", "error": str(error)[:1024]}
         if run.is_signalled:

@@ -107,7 +107,7 @@ def run_task(backend: Any, job: Job, queue: str | None) -> None:
             _finish_as_failed(backend, result, job, error)
         raise
     else:
-        if job._notices.is_cancelled and job._notices.has_seen_loss:
+        if value is None and job._notices.is_cancelled and job._notices.has_seen_loss:
             cancellation = ResultError(job.id, "cancelled", "the job was cancelled")
             _finish_as_failed(backend, result, job, cancellation)
             return

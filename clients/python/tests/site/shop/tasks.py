@@ -195,4 +195,8 @@ def answer(value):
     if value == "sleep":
         current_job().update_progress("asleep")
         time.sleep(60)
+    if value == "commit":
+        with suppress(KeyboardInterrupt):
+            current_job().update_progress("committing")
+            time.sleep(60)
     return value
