@@ -73,8 +73,6 @@ def test_the_encoder_applies_to_results_and_progress(topic, url):
     queue = Queue(topic, url, keep_results=True, encoder=Encoder)
     with working(queue, lambda job: job.update_progress(Decimal(1)) or Decimal("1.10")):
         assert queue.result(queue.add(1).id) == "1.10"
-    with pytest.raises(ValueError, match="the limit is 4096"):
-        Job(1).update_progress("x" * 4096)
 
 
 def test_a_result_that_a_proxy_refuses_does_not_repeat_its_job(queue, monkeypatch):
@@ -243,3 +241,10 @@ def test_django_reads_results(site):
     """)
     statuses = worker.printed(r"answer is (\w+)", 5)
     assert statuses[1:] == ["READY", "FAILED", "FAILED", statuses[0]]
+
+
+def test_a_progress_that_is_too_large_is_logged_once(caplog: pytest.LogCaptureFixture) -> None:
+    job = Job(1)
+    for size in (4094, 4095, 5000):
+        job.update_progress("x" * size)
+    assert ["the limit is 4096" in one.getMessage() for one in caplog.records] == [True]

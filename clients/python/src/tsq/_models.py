@@ -14,8 +14,9 @@ from ._arguments.calls import explained
 from ._arguments.durations import format_duration as format_duration
 from ._arguments.durations import seconds_of as seconds_of
 from ._reports import Encoder as Encoder
+from ._reports import TooLarge, report_text, result_fields
 from ._reports import encode_json as encode_json
-from ._reports import report_text, result_fields
+from ._runtime import log
 
 # The default keeps a plain `Job` or `Queue` valid. Only type checkers need to know of it.
 if TYPE_CHECKING:
@@ -67,6 +68,7 @@ class Notices:
     result: dict[str, str] | None = None
     """The fields for its finish."""
     progress: str | None = None
+    has_lost_progress: bool = False
     on_progress: Callable[[], object] | None = None
     has_value: bool = False
     """Whether the handler has returned anything but None."""
@@ -216,9 +218,16 @@ class Job(Delivery, Generic[Data]):
         """Show a JSON value of up to 4 KiB to `find` and `watch`.
 
         It does not wait, so a coroutine calls it without `await`, and so may a tight loop.
+        A larger value is left out and logged, so that it does not fail the job.
         """
         notices = self._notices
-        notices.progress = report_text("progress", progress, notices.encoder)
+        try:
+            notices.progress = report_text("progress", progress, notices.encoder)
+        except TooLarge as error:
+            if not notices.has_lost_progress:
+                log.error("job %s keeps its earlier progress: %s", self.id, error)
+            notices.has_lost_progress = True
+            return
         if notices.on_progress is not None:
             notices.on_progress()
 

@@ -15,6 +15,10 @@ _JSON_OPTIONS: dict[str, Any] = {
 _PLAIN_ENCODER = json.JSONEncoder(**_JSON_OPTIONS)
 
 
+class TooLarge(ValueError):
+    """A result or a progress is beyond its limit."""
+
+
 def encode_json(value: object, encoder: Encoder | None = None) -> str:
     return (_PLAIN_ENCODER if encoder is None else encoder(**_JSON_OPTIONS)).encode(value)
 
@@ -29,7 +33,7 @@ def report_text(kind: Literal["result", "progress"], value: object, encoder: Enc
     encoded = text.encode(errors="backslashreplace")
     if len(encoded) > (limit := _MAX_BYTES[kind]):
         problem = f"the {kind} has {len(encoded)} bytes as JSON, and the limit is {limit}"
-        raise ValueError(f"{problem}; store it elsewhere, and report its address")
+        raise TooLarge(f"{problem}; store it elsewhere, and report its address")
     return text if text.isascii() else encoded.decode()
 
 
