@@ -61,8 +61,7 @@ test('a worker that connects to a second node takes no more jobs than it can run
   t.after(() => (mayEnd.open(), consumer.close()))
   consumer.run(({ data }) => (started.push(data), mayEnd.opened))
   await until('its slots are taken', () => started.length === 4)
-  consumer.addNsqd(second.tcpAddress)
-  await until('it is connected', () => consumer.stats.connections === 2)
+  await consumer.addNsqd(second.tcpAddress)
   const taken: unknown[] = []
   await sleep(100)
   other.work(({ data }) => void taken.push(data))

@@ -133,7 +133,7 @@ async function inCluster(play: (connection: QueueConnection, process: Process) =
   const process = new Process(SEED)
   await process.run(async () => {
     await using setup = await SimulatedSetup.start(process, SETUPS['discovered']!)
-    await play(setup.queue!, process)
+    await play(setup.queue, process)
   })
 }
 
