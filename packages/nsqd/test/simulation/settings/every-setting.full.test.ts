@@ -9,6 +9,7 @@ import { runLimitsModel, runRecordsModel, runSettingsModel } from '@tsq/broker/t
 import type { ChannelName } from '@tsq/protocol'
 
 import { runRates } from '../../cluster/simulation/rates/scenario.ts'
+import { runResultsModel } from '../../cluster/simulation/results/scenario.ts'
 import { leaseProblemOf } from '../leases/scenario.ts'
 import { runRequests } from './scenario.ts'
 
@@ -20,6 +21,7 @@ const MODELS: readonly ((seed: number) => Promise<unknown>)[] = [
   runRequests,
   runRates,
   runRecordsModel,
+  runResultsModel,
 ]
 /** The seeds are fixed, so that no setting is missed by chance. */
 const LAST_SEED = 10
