@@ -77,7 +77,7 @@ export const GUIDE_EXAMPLES: readonly Example[] = [
   { page: guide('build/job-ids'), number: 3, isTyped: true, prints: /^$/ },
   { page: guide('build/job-ids'), number: 4, prints: /^$/ },
   { page: guide('build/past-jobs'), number: 1, prints: /^no record since .+\n$/ },
-  { page: guide('build/results'), number: 1, prints: /^\/reports\/7\.pdf\n$/ },
+  { page: guide('build/results'), number: 1, prints: /^{ url: '\/reports\/7\.pdf' }\n$/ },
   {
     page: guide('build/results'),
     number: 2,

@@ -4,9 +4,9 @@ import type { Time } from './times.ts'
 
 /** These tests start real clusters, whose elections and leases run on real time. Nothing runs beside them. */
 const CLUSTERS =
-  /^(interop\/(partitions\/|replication\/|libraries\/(load-balancer|job-calls\/)|deploy\/(kubernetes|containers)\/)|e2e\/(cluster\/(kill|network)|jobs\/long\/three-nodes|nsqadmin\/partitioned-jobs))/
+  /^(interop\/(partitions\/|replication\/|libraries\/(load-balancer|results|job-calls\/)|deploy\/(kubernetes|containers)\/)|e2e\/(cluster\/(kill|network)|jobs\/long\/three-nodes|nsqadmin\/partitioned-jobs))/
 /** Chromium does not wait for its rendering processes, so their CPU time is missing from the record of these. */
-const BROWSERS = /^e2e\/(nsqadmin\/|site\/|feeds\/demo|guides\/feeds-app)/
+const BROWSERS = /^e2e\/(nsqadmin\/|site\/|feeds\/demo|guides\/(feeds-app|shop-export))/
 /** A file that mostly waits still needs a core at once when its timers fire. */
 const LEAST_CORES = 0.5
 /** A package's tests run on one thread, which also waits at times. Three of them keep two cores busy. */

@@ -159,7 +159,7 @@ func (s *Server) replace(t *topic, c call) object {
 	case c.IfID != "" && (earlier == nil || earlier.messageID != c.IfID || !earlier.hasNotStarted()):
 		return object{"outcome": "unchanged", "result": "changed"}
 	case earlier == nil:
-	case earlier.State == tsq.Running && !c.AfterRun:
+	case earlier.State == tsq.Running && !c.AfterRun && !earlier.isStopping:
 		return object{"outcome": "unchanged", "result": tsq.StatusRunning}
 	case earlier.State == tsq.Running:
 		status = tsq.StatusReplaced

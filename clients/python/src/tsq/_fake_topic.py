@@ -138,7 +138,7 @@ class FakeTopic:
             if is_taken and not job.replace and not earlier.is_stopping:
                 return "duplicate"
             may_follow = not job.replace or job.replace == "after" or transaction is not None
-            if earlier.state == "running" and not may_follow:
+            if earlier.state == "running" and not may_follow and not earlier.is_stopping:
                 return "running"
             if earlier.state == "waiting":
                 earlier.state = status = "replaced"

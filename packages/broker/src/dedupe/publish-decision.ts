@@ -26,6 +26,10 @@ export class PublishFacts {
   isDoubtful = false
   /** A channel has it in flight. */
   isRunning = false
+  /** It is cancelled, but still running. */
+  isStopping = false
+  /** It is stopping, and their common key keeps the new message from starting before its end. */
+  holdsKey = false
   /** It is running, and another channel has it waiting. */
   isAlsoWaiting = false
   /** It is a run that was replaced before, so any new replacement waits for it. */
@@ -69,17 +73,18 @@ export function decide(facts: Readonly<PublishFacts>): Rejection | Acceptance {
   if (action === 'add') {
     if (earlier === 0 && facts.recent > 0 && !facts.reusesId) return 'duplicate of recent'
     if (facts.isAdopted) return 'duplicate of adopted'
-    if (earlier > 0 && !facts.isDoubtful) return 'duplicate of pending'
+    if (earlier > 0 && !facts.isDoubtful && !facts.holdsKey) return 'duplicate of pending'
   }
   // An update stores nothing if its message has ended, so the id must stay where it is.
   if (earlier === 0 && facts.isProbe)
     return facts.expectation === 'none' ? 'passes id on' : 'not here'
   if (facts.wantsResult && facts.expectation === 'unmet') return 'changed'
   if (earlier === 0) return 'store'
-  if (!isRunning) return 'supersede'
+  if (!isRunning || facts.holdsKey) return 'supersede'
   // A replacement can wait only for a run in the same log, because a channel postpones messages
   // per log.
-  if (action === 'replace' && facts.acceptsWait && !facts.isAdopted) return 'supersede after run'
+  const mayWait = facts.acceptsWait || facts.isStopping
+  if (action === 'replace' && mayWait && !facts.isAdopted) return 'supersede after run'
   if (facts.wantsResult) return 'running'
   if (action === 'add' || facts.isAwaited) return 'supersede'
   return facts.hasAwaitedRuns || facts.isAlsoWaiting ? 'spare run' : 'too late'

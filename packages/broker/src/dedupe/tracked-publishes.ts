@@ -5,7 +5,7 @@ import { type ChannelName, HEADERS_LENGTH_BYTES, readSequence } from '@tsq/proto
 import type { JsonValue } from '../json/json-value.ts'
 import type { Range } from '../log/holes.ts'
 import { diskFailure, type ReplaceResult, TopicFull } from '../log/outcomes.ts'
-import { asReplacementAfter } from './after-stop.ts'
+import { asReplacementAfter, isBehindInKey } from './after-stop.ts'
 import {
   AFTER,
   CANCEL,
@@ -139,7 +139,7 @@ export class TrackedPublishes {
     if (pending.error !== undefined) throw diskFailure(pending.error)
     const headers = start + HEADERS_LENGTH_BYTES
     const body = hasHeaders ? headers + source.readUInt16BE(start) : headers
-    this.#gatherFacts(id, source, headers, body, flags)
+    this.#gatherFacts(id, source, headers, body, end, flags)
 
     const decision = decide(facts)
     if (decision === 'duplicate of pending' && hasHeaders && this.#followsStop(id)) {
@@ -197,7 +197,14 @@ export class TrackedPublishes {
   // ---- The facts ------------------------------------------------------------------------------------------------
 
   /** Fills in {@link #facts} and the fields that go with them. In `source`, the headers span `headers`…`body`. */
-  #gatherFacts(id: JsonValue, source: Buffer, headers: number, body: number, flags: number): void {
+  #gatherFacts(
+    id: JsonValue,
+    source: Buffer,
+    headers: number,
+    body: number,
+    end: number,
+    flags: number,
+  ): void {
     const { pending } = this
     const facts = this.#facts
     const directive = directiveIn(source, headers, body)
@@ -213,6 +220,10 @@ export class TrackedPublishes {
     facts.isAdopted = earlier > 0 && owner !== pending
     facts.isDoubtful = earlier > 0 && owner.doubtful.skip(earlier) !== earlier
     facts.isRunning = earlier > 0 && owner.isRunning(earlier)
+    const mayFollow = facts.isRunning && facts.action !== 'cancel' && owner === pending
+    facts.isStopping = mayFollow && pending.isStopping(earlier)
+    facts.holdsKey =
+      facts.isStopping && isBehindInKey(pending.part, earlier, source, [headers, body, end])
     facts.isAlsoWaiting = facts.isRunning && owner.isWaiting(earlier)
     // If the earlier message is itself a waiting replacement, the new message inherits the runs
     // that it waits for.
@@ -236,8 +247,7 @@ export class TrackedPublishes {
   /** Whether the only pending message with the id is stopping. A replacement would remove those of other keys too. */
   #followsStop({ bytes, start, end }: JsonValue): boolean {
     const { pending } = this
-    const { earlier, isRunning } = this.#facts
-    if (!isRunning || !pending.isStopping(earlier)) return false
+    if (!this.#facts.isStopping) return false
     return pending.pairs === undefined || pending.findAll(bytes, start, end).length === 1
   }
 

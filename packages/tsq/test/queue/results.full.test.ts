@@ -413,3 +413,30 @@ test('keepResults is refused without leases, and as a duration', () => {
   assert.throws(() => new Queue('a', { ...KEPT, leases: false }), /keepResults needs leases/)
   assert.throws(() => new Queue('a', { keepResults: '1d' as never }), /write keepFinished: '7d'/)
 })
+
+for (const orderBy of ['key', 'json:/video', undefined] as const) {
+  for (const replace of [false, true]) {
+    test(`a job that is started again after a stop keeps its place: orderBy ${orderBy}, replace ${replace}`, async (t) => {
+      const { open } = await setUp(t)
+      const queue = open<{ video: number; step: string }>({ ...KEPT, orderBy })
+      const mayEnd = gate()
+      const steps: string[] = []
+      const handle = async ({ data: { step }, signal }: Job<{ step: string }>) => {
+        if (step === 'old') await Promise.all([once(signal, 'abort'), mayEnd.opened])
+        steps.push(step)
+      }
+      queue.work(handle, { concurrency: 3 })
+      const key = orderBy === 'key' ? 'k' : undefined
+      await queue.add({ video: 1, step: 'old' }, { id: 'convert', key })
+      await started(queue, 'convert')
+      await queue.cancel('convert', { running: true })
+      const again = await queue.add({ video: 1, step: 'new' }, { id: 'convert', key, replace })
+      assert.equal(again.status, replace ? 'replaced' : 'added')
+      await queue.add({ video: 1, step: 'publish' }, { id: 'publish', key })
+      if (orderBy === undefined) await queue.result('publish')
+      mayEnd.open()
+      await Promise.all([queue.result('convert'), queue.result('publish')])
+      assert.deepEqual(steps, orderBy ? ['old', 'new', 'publish'] : ['publish', 'old', 'new'])
+    })
+  }
+}
