@@ -203,9 +203,13 @@ export async function drain(
   const received: string[] = []
   await using consumer = new Consumer({ topic, channel, nsqd: nsqd.tcpAddress, headers: true })
   consumer.run((message) => void received.push((message.key ?? '') + message.text()))
+  let stats: ChannelStats | undefined
   await until(`${topic}/${channel} is empty`, async () => {
-    const stats = await channelStats(nsqd, topic, channel)
+    stats = await channelStats(nsqd, topic, channel)
     return received.length >= count && stats?.depth === 0 && stats.in_flight_count === 0
+  }).catch((error: Error) => {
+    const seen = JSON.stringify({ received, stats })
+    throw new Error(`${error.message}; ${seen}`, { cause: error })
   })
   return received
 }
