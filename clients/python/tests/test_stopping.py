@@ -97,7 +97,6 @@ def test_a_fake_server_runs_a_job_with_the_id_of_a_stopping_one_afterwards():
         if job.data == "old":
             events.append(queue.add("early", id="a").status)
             queue.cancel("a", running=True)
-            assert queue.add("instead", id="a", replace=True).status == "running"
             events.extend(queue.add(data, id="a").status for data in ("new", "again"))
             server.run("q", handle)  # As a second worker would.
             assert job.cancelled
@@ -107,3 +106,18 @@ def test_a_fake_server_runs_a_job_with_the_id_of_a_stopping_one_afterwards():
         queue.add("old", id="a")
         server.run("q", handle)
     assert events == ["duplicate", "added", "duplicate", "old", "new"]
+
+
+def test_a_fake_server_replaces_a_stopping_job():
+    queue, runs = Queue("q"), []
+
+    def handle(job):
+        runs.append(job.data)
+        if job.data == "first":
+            queue.cancel("a", running=True)
+            assert queue.add("instead", id="a", replace=True).status == "replaced"
+
+    with FakeServer() as server:
+        queue.add("first", id="a")
+        server.run("q", handle)
+    assert runs == ["first", "instead"]

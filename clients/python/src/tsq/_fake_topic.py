@@ -142,6 +142,8 @@ class FakeTopic:
                 return "running"
             if earlier.state == "waiting":
                 earlier.state = status = "replaced"
+            elif earlier.state == "running" and job.replace:
+                status = "replaced"
         self._append(job, job.delay)
         return status
 
