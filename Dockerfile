@@ -3,14 +3,14 @@
 #   docker build --tag tsq .
 #   docker run --publish 127.0.0.1:4150:4150 --publish 127.0.0.1:4151:4151 --volume nsqd:/data tsq
 
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /src
 COPY . .
 RUN npm ci \
  && npm run tarballs \
  && npm install --global --prefix=/opt/tsq ./release/tsq-[0-9]*.tgz
 
-FROM node:24-slim
+FROM node:26-slim
 # hadolint ignore=DL3008
 RUN apt-get update \
  && apt-get install -y --no-install-recommends tini \

@@ -72,6 +72,12 @@ export async function buildGoDriver(): Promise<string> {
   return buildGo(`driver-${library}`, '.', 'libraries/drivers')
 }
 
+/** Builds the program that shows the Go library's features for events, and returns its path. */
+export async function buildGoEventProgram(): Promise<string> {
+  const library = await hashFiles(join(repositoryFolder, 'clients', 'go'))
+  return buildGo(`events-${library}`, '.', 'libraries/events')
+}
+
 /** Builds a program of one file, with the pinned go-nsq, and returns its path beside that file. */
 export async function buildGoFile(file: string): Promise<string> {
   await probe('go', ['version'], 'Go')
@@ -88,7 +94,7 @@ export function buildNatsServer(): Promise<string> {
 }
 
 /** Versions of Go's memberlist: the present one, and the one that many old programs have. */
-export type MemberlistVersion = '0.6.0' | '0.1.5'
+export type MemberlistVersion = '0.7.0' | '0.1.5'
 
 /** Builds a member on HashiCorp's memberlist and gives its path. */
 export function buildGoMember(version: MemberlistVersion): Promise<string> {
@@ -139,27 +145,18 @@ export function buildPythonForLibrary(): Promise<string> {
   return buildPythonWith(LIBRARY_TEST_REQUIREMENTS)
 }
 
-/** The same with Django 6. If this machine's Python is too old for that, conda-forge supplies one. */
-export async function buildPythonForDjango(): Promise<string> {
-  const minor = await probe('python3', ['-c', 'import sys; print(sys.version_info[1])'], 'Python 3')
-  if (Number(minor) >= 12) return buildPythonForLibrary()
-  const folder = join(cacheFolder, 'conda-python-3.13')
-  // A conda environment cannot be moved into place, so a second folder marks it as complete.
-  await makeOnce(`${folder}.complete`, async (marker) => {
-    await probe('micromamba', ['--version'], 'Python 3.12, or micromamba to install it,')
-    await rm(folder, { recursive: true, force: true })
-    const args = ['create', '-y', '-q', '-p', folder, '-c', 'conda-forge', 'python=3.13']
-    await run('micromamba', args, { timeout: BUILD_TIMEOUT_MS })
-    await mkdir(marker)
-  })
-  return buildPythonWith(LIBRARY_TEST_REQUIREMENTS, join(folder, 'bin', 'python3'))
+/** The same with the oldest Django that the library supports. */
+export function buildPythonWithOldestDjango(): Promise<string> {
+  const django = join(repositoryFolder, 'clients/python/requirements-oldest-django.txt')
+  return buildPythonWith(LIBRARY_TEST_REQUIREMENTS, django)
 }
 
 /**
  * Installs each line of the Python library's requirements-versions.txt into a folder of its own, and
  * returns their parent. Putting one on the path is much cheaper than an environment for each.
  */
-export async function installPythonVersions(python: string): Promise<string> {
+export async function installPythonVersions(): Promise<string> {
+  const python = await buildPythonForLibrary()
   const file = join(repositoryFolder, 'clients/python/requirements-versions.txt')
   const lines = (await readFile(file, 'utf8')).split('\n').filter((line) => /^\w/.test(line))
   return makeOnce(join(cacheFolder, `versions-${hash(python, ...lines)}`), async (output) => {
@@ -178,15 +175,20 @@ export async function installHadolint(): Promise<string> {
   return join(dirname(python), 'hadolint')
 }
 
-/** Creates an environment from a file of pinned requirements, and returns its interpreter's path. */
-export async function buildPythonWith(requirements: string, python = 'python3'): Promise<string> {
+/**
+ * Creates an environment from files of pinned requirements, and returns its interpreter's path.
+ * A later file replaces the versions of an earlier one.
+ */
+export async function buildPythonWith(...files: string[]): Promise<string> {
   const probeCode = 'import sys, venv, ensurepip; print(sys.version, sys.prefix)'
-  const version = await probe(python, ['-c', probeCode], 'Python 3 with venv')
-  const key = hash(version, await readFile(requirements, 'utf8'))
+  const version = await probe('python3', ['-c', probeCode], 'Python 3 with venv')
+  const key = hash(version, ...(await Promise.all(files.map((file) => readFile(file, 'utf8')))))
   const folder = await makeOnce(join(cacheFolder, `python-${key}`), async (output) => {
-    await run(python, ['-m', 'venv', output], { timeout: BUILD_TIMEOUT_MS })
-    const install = ['-m', 'pip', 'install', '--quiet', '--requirement', requirements]
-    await run(join(output, 'bin', 'python'), install, { timeout: BUILD_TIMEOUT_MS })
+    await run('python3', ['-m', 'venv', output], { timeout: BUILD_TIMEOUT_MS })
+    for (const file of files) {
+      const install = ['-m', 'pip', 'install', '--quiet', '--requirement', file]
+      await run(join(output, 'bin', 'python'), install, { timeout: BUILD_TIMEOUT_MS })
+    }
   })
   return join(folder, 'bin', 'python')
 }
@@ -327,7 +329,7 @@ function buildProgram(name: string): Promise<string> {
   if (name === 'go-driver') return buildGoDriver()
   if (name === 'python-dev')
     return buildPythonWith(join(repositoryFolder, 'clients/python/requirements-dev.txt'))
-  if (name === 'python-versions') return buildPythonForLibrary().then(installPythonVersions)
+  if (name === 'python-versions') return installPythonVersions()
   if (name === 'python-bench')
     return buildPythonWith(join(repositoryFolder, 'bench/libraries/requirements.txt'))
   if (isReferenceName(name)) return buildReference(name)
@@ -348,8 +350,9 @@ async function buildGoPeers(): Promise<void> {
   console.log(await buildGoExchange())
   console.log(await buildGoWorker())
   console.log(await buildGoDriver())
+  console.log(await buildGoEventProgram())
   console.log(await buildNatsServer())
-  console.log(await buildGoMember('0.6.0'))
+  console.log(await buildGoMember('0.7.0'))
   console.log(await buildGoMember('0.1.5'))
 }
 
@@ -359,9 +362,8 @@ async function installOtherPeers(): Promise<void> {
   console.log(await buildPythonForLibrary())
   console.log(await installBullMq())
   await installNsqjs()
-  console.log(await buildPythonForDjango())
-  for (const build of [buildPythonForLibrary, buildPythonForDjango])
-    console.log(await installPythonVersions(await build()))
+  console.log(await installPythonVersions())
+  console.log(await buildPythonWithOldestDjango())
 }
 
 /** `node dist/build.js [name…]` builds the named programs, or everything, and says where. */

@@ -7,8 +7,17 @@ import { CLIENT_OPTION_FLAGS, commands, loadCommands, type LoadedEntry } from 't
 
 const entries = (await loadCommands(commands)).slice(1)
 
+const SHARED_PAGE = 'shared-options.md'
+
+/** The connection flags of `tsq topic list`, which most commands have with the same meaning. */
+const connectionFlags = Object.fromEntries(
+  Object.entries(entries.find(({ name }) => name === 'tsq topic list')!.command!.options).filter(
+    ([, { group }]) => group === 'Connection',
+  ),
+)
+
 /** One page for each command, with a section for each of its subcommands. */
-export const commandPages = entries
+const ownPages = entries
   .filter(({ name }) => name.split(' ').length <= 2)
   .map((entry) => {
     const described = new Set<Option<unknown>>()
@@ -18,17 +27,23 @@ export const commandPages = entries
       ...sectionOf(
         entry,
         described,
-        'See [the command line](../command-line.md) for flag syntax, environment variables and exit codes.',
+        'See [the command line](../configuration.md#the-tsq-command) for flag syntax, environment variables and exit codes.',
       ),
       ...children.flatMap((child) => [`## ${child.title}`, ...sectionOf(child, described)]),
     ]
-    if ([...described].some(({ flag }) => CLIENT_OPTION_FLAGS.includes(flag)))
-      parts.push(clientOptionText())
+    if ([...described].some(({ flag }) => CLIENT_OPTION_FLAGS.includes(flag))) {
+      parts.push(
+        '## Client options',
+        `The [client options](${SHARED_PAGE}#client-options) are the same for all tools.`,
+      )
+    }
     return {
       file: `cli/${entry.title.replaceAll(' ', '-')}.md`,
       text: `${parts.filter(Boolean).join('\n\n')}\n`,
     }
   })
+
+export const commandPages = [...ownPages, { file: `cli/${SHARED_PAGE}`, text: sharedText() }]
 
 /** @param described the options already on the page, which are only named. */
 function sectionOf(
@@ -40,13 +55,16 @@ function sectionOf(
   const intro =
     `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.${other === title ? '' : ` Also \`${other}\`.`} ${preface}`.trim()
   if (command === undefined) return [intro]
-  const options = Object.entries(visibleOptions(command)).filter(([key]) => key in command.options)
+  const hasConfig = 'main' in command && command.hasConfig === true
+  const all = Object.entries(visibleOptions(command)).filter(([key]) => key in command.options)
+  // With a configuration file, the command's own table must show the flag's key.
+  const shared = all.map(([, one]) => one).filter((one) => !hasConfig && isConnectionFlag(one))
+  const options = all.filter(([, one]) => !shared.includes(one))
   const known = options
     .filter(([, one]) => described.has(one))
     .map(([, { flag }]) => `\`--${flag}\``)
   const fresh = Object.fromEntries(options.filter(([, one]) => !described.has(one)))
   for (const [, one] of options) described.add(one)
-  const hasConfig = 'main' in command && command.hasConfig === true
   const examples = command.examples.map((example) => `${title} ${example}`.trim())
   return [
     intro,
@@ -55,13 +73,33 @@ function sectionOf(
       .map(([word, { doc }]) => `- \`${word}\`: ${doc}`)
       .join('\n'),
     ...(command.notes ?? []),
-    preface && options.length > 0 ? '## Flags' : '',
+    preface && all.length > 0 ? '## Flags' : '',
     hasConfig
       ? `A flag overrides its variable \`${environmentName(title, '')}<FLAG>\`, which overrides the key in the TOML file given by \`--config\`.`
       : '',
     known.length > 0 ? `Flags described above: ${known.join(', ')}.` : '',
+    shared.length > 0
+      ? `[Connection flags](${SHARED_PAGE}#connection): ${shared.map(({ flag }) => `\`--${flag}\``).join(', ')}.`
+      : '',
     referenceMarkdown(fresh, hasConfig).trim(),
   ]
+}
+
+function isConnectionFlag({ flag, doc, defaultText }: Option<unknown>): boolean {
+  return Object.values(connectionFlags).some(
+    (one) => one.flag === flag && one.doc === doc && one.defaultText === defaultText,
+  )
+}
+
+function sharedText(): string {
+  const parts = [
+    '# Options that commands share',
+    "This page describes the flags by which the `tsq` commands reach a cluster, and the client options of the tools that consume or publish. Each command's page names the ones that it takes.",
+    referenceMarkdown(connectionFlags, false).trim().replace(/^### /, '## '),
+    'A [connection file](../configuration.md#connection-files) or [environment variables](../configuration.md#environment-variables) can replace these flags.',
+    clientOptionText(),
+  ]
+  return `${parts.join('\n\n')}\n`
 }
 
 function clientOptionText(): string {

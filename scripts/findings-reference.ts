@@ -5,7 +5,7 @@ import { type Declaration, FINDINGS } from '@tsq/admin'
 const INTRODUCTION =
   'These are the codes of `tsq status --json` and of the annotation `finding` of an alert. An error or a warning makes the command exit with 1. ' +
   'A finding gives the one next step that fits the cause that was observed, and none if no cause was. `{name}` stands for a value. ' +
-  '[Operations](operations.md#findings) has the limits behind the levels.'
+  '[Operations](status.md#findings) has the limits behind the levels.'
 
 export function findingsReference(): string {
   const sections = Object.entries<Declaration>(FINDINGS).map(([code, declaration]) => {

@@ -418,6 +418,7 @@ const BROKER_ORDER = [
   'compaction',
   'dedupe',
   'publishing',
+  'schedules',
   'kept',
   'restored',
   'topic',
@@ -469,7 +470,7 @@ const NSQD_ORDER = [
 ]
 /** Declarations of flags and of a connection. They import only each other, so they are outside the order. */
 const NSQD_LEAVES =
-  /^(?!options\/)(\w+\/options|auth\/(?:auth-url|grant|user-table)|session\/transport)\.ts$/
+  /^(?!options\/)(\w+\/options|auth\/(?:auth-url|grant|user-table)|lookup\/host-channels|session\/transport)\.ts$/
 
 test('the folders of nsqd import each other in one direction, types included', () => {
   const folder = at('nsqd/src')
@@ -537,7 +538,7 @@ for (const name of WITHOUT_DEPENDENCIES) {
   })
 }
 
-test('a hot file has no private accessor, for which Node 20 calls into C++', () => {
+test('a hot file has no private accessor, for which V8 calls into C++', () => {
   const hot = Object.keys(ARROWS)
     .flatMap((name) => sourcesIn(at(`${name}/src`)))
     .filter((file) => readFileSync(file, 'utf8').startsWith('// Hot'))

@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import { missingTool } from '@tsq/testing'
 
 const LIBRARY = path.resolve(import.meta.dirname, '../../clients/python')
-const OLDEST_MINOR = 10
+const OLDEST_MINOR = 15
 
 function pythonMissing(): string | false {
   const { stdout } = spawnSync('python3', ['--version'], { encoding: 'utf8' })

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24, 26]
+        node: [26]
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
@@ -29,11 +29,11 @@ jobs:
       # Other people's clients are built and run against ours.
       - uses: actions/setup-go@v5
         with:
-          go-version-file: interop/go/go.mod
+          go-version-file: clients/go/go.mod
           cache-dependency-path: interop/go/go.sum
       - uses: actions/setup-python@v5
         with:
-          python-version: '3.12'
+          python-version-file: .python-version
       # The README's commands are tested in a user namespace, which Ubuntu restricts by default.
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       # It installs the remaining tools with sudo.

@@ -19,7 +19,7 @@ const BODY_BYTES = 200
 const BODY_START = '{"id":"'
 const ID_DIGITS = 10
 /** How long a run lasts, and the warm-up before the first. A cluster needs longer, because it syncs every write. */
-const LOCAL_MS = { run: 200, warmUp: 400 }
+const LOCAL_MS = { run: 200, warmUp: 1_000 }
 const CLUSTER_MS = { run: 400, warmUp: 1_000 }
 
 interface Load {

@@ -34,7 +34,7 @@ export class Latency implements Generator, Recorder {
     this.#subscription.start()
     const worker = new Worker(new URL('./pacer.js', import.meta.url), { workerData: this.#job })
     this.#worker = worker
-    worker.on('error', (error) => this.onFailure(error.message))
+    worker.on('error', (error: Error) => this.onFailure(error.message))
     await new Promise<void>((resolve) => {
       worker.on('message', (message: PacerMessage) => {
         if (message.kind === 'ready') resolve()

@@ -1,4 +1,4 @@
-// The README's figures, as a reader gets them from freshly started servers: node bench/dist/headline/main.js --help
+// The comparison with NSQ, as a reader gets them from freshly started servers: node bench/dist/headline/main.js --help
 
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'

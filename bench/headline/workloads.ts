@@ -1,4 +1,4 @@
-// The README's workloads. All but the last two are those of `defaults/`.
+// The workloads of docs/benchmarks.md#from-a-fresh-start. All but the last two are those of `defaults/`.
 
 import { Random, until } from '@tsq/testing'
 
@@ -23,7 +23,7 @@ const KEYED_IN_FLIGHT = 2_500
 
 export interface Headline {
   readonly id: string
-  /** As in the README. */
+  /** As in that table. */
   readonly name: string
   /** Returns messages per second. */
   measure(target: Target, tools: Tools, seconds: number): Promise<number>

@@ -30,6 +30,9 @@ export interface BullMq {
 interface Redis extends AsyncDisposable {
   readonly label: string
   readonly connection: { readonly host: string; readonly port: number }
+  pid(): number
+  /** Kills it first. */
+  restart(): Promise<void>
 }
 
 export async function startRedis(sync: Sync): Promise<Redis> {
@@ -38,10 +41,16 @@ export async function startRedis(sync: Sync): Promise<Redis> {
   const connection = { host: '127.0.0.1', port: await findFreePort() }
   const where = ['--bind', connection.host, '--port', String(connection.port), '--dir', folder.path]
   const files = ['--save', '', '--appendonly', 'yes', '--appendfsync', APPEND_FSYNC[sync]]
-  const server = await Server.start(['redis-server', ...where, ...files], connection.port)
+  const start = () => Server.start(['redis-server', ...where, ...files], connection.port)
+  let server = await start()
   return {
     label: `Redis ${redis}, appendfsync ${APPEND_FSYNC[sync]}`,
     connection,
+    pid: () => server.pid,
+    restart: async () => {
+      await server.kill()
+      server = await start()
+    },
     [Symbol.asyncDispose]: async () => {
       await server.kill()
       folder[Symbol.dispose]()

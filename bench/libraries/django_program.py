@@ -26,10 +26,10 @@ counter = multiprocessing.Value("i", 0)
 began = multiprocessing.Value("d", 0.0)
 
 backend = {"BACKEND": "tsq.django.Backend", "QUEUES": [name], "OPTIONS": {"url": url}}
-settings.configure(INSTALLED_APPS=["django_tasks", "tsq.django"], TASKS={"default": backend})
+settings.configure(INSTALLED_APPS=["tsq.django"], TASKS={"default": backend})
 django.setup()
 
-from django_tasks import task  # noqa: E402 - It reads the settings.
+from django.tasks import task  # noqa: E402 - It reads the settings.
 
 
 def count() -> None:

@@ -14,7 +14,7 @@ import { Server } from '../brokers/server.ts'
 import { built, ROOT } from '../defaults/programs.ts'
 import { median } from '../metrics.ts'
 
-const HELP = `Usage: node bench/dist/libraries/main.js [--jobs 15000] [--repeats 3] [--only <part of a row's title>]
+const HELP = `Usage: node bench/dist/libraries/main.js [--jobs 15000] [--repeats 3] [--only <pattern>] [--columns <pattern>]
 
 Runs no-op jobs of 200 bytes of JSON in one worker, against one nsqd, one nats-server with a file stream, and one
 redis-server that syncs its log each second. Every worker decodes each job, and holds 10 or 100. NATS's call the
@@ -22,6 +22,7 @@ handler inline, and do not wait for their acknowledgements. Celery has two child
 has that many threads, and prefetches twice as many jobs. Django's worker has two child processes, as Celery's has,
 and holds one job for each. Those three run a fifth as many jobs.
 The first fifth of each run is not timed. Needs Go, Python and redis-server.
+--only and --columns choose rows and columns by regular expressions for their titles.
 The table goes to stdout, in Markdown.
 `
 
@@ -30,6 +31,7 @@ const { values: given } = parseArgs({
     jobs: { type: 'string', default: '15000' },
     repeats: { type: 'string', default: '3' },
     only: { type: 'string', default: '' },
+    columns: { type: 'string', default: '' },
     help: { type: 'boolean', short: 'h', default: false },
   },
 })
@@ -138,7 +140,7 @@ async function compare(): Promise<void> {
   writeFileSync(config, '[[topics]]\nmatch = "*"\ndurability = "written"\n')
   await using nsqd = await NsqdProcess.start({ flags: [`--config=${config}`] })
 
-  const rows = ROWS.filter(({ title }) => title.includes(given.only)).map((row) => ({
+  const rows = ROWS.filter(({ title }) => new RegExp(given.only).test(title)).map((row) => ({
     row,
     rates: COLUMNS.map((): number[] => []),
   }))
@@ -146,6 +148,7 @@ async function compare(): Promise<void> {
     for (const { row, rates } of rows) {
       for (const [column, held] of COLUMNS.entries()) {
         const isDjango = row.language === 'django'
+        if (!new RegExp(given.columns).test(titleOf(held))) continue
         if (held < 0 && !MANY_CALLERS.has(`${row.language} ${row.mode}`)) continue
         if (isDjango && held === 100) continue
         const name = `${row.language}-${row.mode}-${held}-${repeat}`

@@ -59,14 +59,12 @@ func withTsq() {
 func addFromCallers(add func()) {
 	var callers sync.WaitGroup
 	for range max(-held, 1) {
-		callers.Add(1)
-		go func() {
-			defer callers.Done()
+		callers.Go(func() {
 			for ctx.Err() == nil {
 				add()
 				count()
 			}
-		}()
+		})
 	}
 	callers.Wait()
 }

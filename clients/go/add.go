@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"unicode/utf8"
 )
 
 // The limits of one request of a bulk. Even with escapes it stays below nginx's default of 1 MiB.
@@ -44,7 +45,7 @@ const (
 	StatusOutbox    AddStatus = "outbox"  // it reaches nsqd if the transaction commits
 )
 
-// Added is the result of adding a job.
+// Added is the result of adding a job, or of publishing an event.
 type Added struct {
 	ID string
 	// Duplicate reports that nsqd already had this id from another call.
@@ -73,7 +74,7 @@ func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added,
 		return Added{}, err
 	}
 	if err = q.checkKeys(ctx, job); err == nil {
-		err = q.addOne(ctx, job)
+		err = q.client.traceSend(ctx, q.topic, []*outgoing{job}, func(ctx context.Context) error { return q.addOne(ctx, job) })
 	}
 	q.warnIfOwnID(ctx, job)
 	return job.result(), err
@@ -91,12 +92,15 @@ func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, erro
 	if err != nil {
 		return nil, err
 	}
-	err = q.checkKeys(ctx, all...)
-	for rest := all; len(rest) > 0 && err == nil; {
-		count := batchLength(rest)
-		err = q.addSome(ctx, rest[:count], len(all)-len(rest))
-		rest = rest[count:]
-	}
+	err = q.client.traceSend(ctx, q.topic, all, func(ctx context.Context) error {
+		err := q.checkKeys(ctx, all...)
+		for rest := all; len(rest) > 0 && err == nil; {
+			count := batchLength(rest)
+			err = q.addSome(ctx, rest[:count], len(all)-len(rest))
+			rest = rest[count:]
+		}
+		return err
+	})
 	q.warnIfOwnID(ctx, all...)
 	return resultsOf(all), err
 }
@@ -118,14 +122,17 @@ func encodeJob[T any](c *Client, data T, options AddOptions) (*outgoing, error) 
 	if err != nil {
 		return nil, err
 	}
+	if job.children, err = encodeChildren(c, options); err != nil {
+		return nil, err
+	}
 	if options.ReuseID {
 		job.headers["##reuse"] = "true"
 	}
-	if job.replace != "" || options.Headers["##id"] != "" {
+	if job.isCall() || options.Headers["##id"] != "" {
 		// With the token of a received job, nsqd would take a duplicate for a retry, and report it as added.
 		delete(job.headers, "##once")
 	}
-	if job.replace == "" && job.hasOwnID {
+	if !job.isCall() && job.hasOwnID {
 		// Without this, a retry could bring back a job that was cancelled after the first request.
 		job.headers["##once"] = cmp.Or(job.headers["##once"], randomID())
 	}
@@ -151,11 +158,11 @@ func resultsOf(jobs []*outgoing) []Added {
 	return results
 }
 
-// batchLength returns how many of the first jobs go in one request. A replacement goes alone.
+// batchLength returns how many of the first jobs go in one request. A job that is sent as a call goes alone.
 func batchLength(jobs []*outgoing) int {
 	size := 0
 	for i, job := range jobs {
-		if size += job.size(); i == batchJobs || size > batchBytes || job.replace != "" {
+		if size += job.size(); i == batchJobs || size > batchBytes || job.isCall() {
 			return max(i, 1)
 		}
 	}
@@ -192,8 +199,8 @@ func (q *Queue[T]) addSome(ctx context.Context, jobs []*outgoing, first int) err
 }
 
 func (q *Queue[T]) addOne(ctx context.Context, job *outgoing) error {
-	if job.replace != "" {
-		return q.replace(ctx, job)
+	if job.isCall() {
+		return q.addByCall(ctx, job)
 	}
 	return q.client.call(ctx, nil, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) (err error) {
 		alone := func() (isDuplicate bool, err error) {
@@ -220,7 +227,8 @@ func (q *Queue[T]) addOne(ctx context.Context, job *outgoing) error {
 
 // A jsonMessage is a message in the body of /pub/batch.
 type jsonMessage struct {
-	Body    string  `json:"body"`
+	Body    string  `json:"body,omitempty"`
+	Bytes   []byte  `json:"body_base64,omitempty"`
 	Headers Headers `json:"headers,omitempty"`
 	ID      string  `json:"id,omitempty"`
 	Key     string  `json:"key,omitempty"`
@@ -238,18 +246,25 @@ func (q *Queue[T]) addBatch(ctx context.Context, jobs []*outgoing) error {
 }
 
 // sendBatch sends one request, and changes no job.
-func (q *Queue[T]) sendBatch(ctx context.Context, n *node, jobs []*outgoing) (isDuplicate []bool, err error) {
+func (q *Queue[T]) sendBatch(ctx context.Context, n *node, jobs []*outgoing) ([]bool, error) {
+	return n.publishBatch(ctx, url.Values{"topic": {q.topic}, "declared": {"true"}, "existing": {q.channel}}, jobs, true)
+}
+
+// publishBatch may send its request twice if it isRepeatable, and then does not tell.
+func (n *node) publishBatch(ctx context.Context, query url.Values, jobs []*outgoing, isRepeatable bool) (isDuplicate []bool, err error) {
 	const path = "/pub/batch"
 	messages := make([]jsonMessage, len(jobs))
 	for i, job := range jobs {
 		messages[i] = jsonMessage{Body: string(job.body), Headers: job.headers, ID: job.id, Key: job.key}
+		if !utf8.Valid(job.body) {
+			messages[i].Body, messages[i].Bytes = "", job.body
+		}
 		if delay := job.delay(); delay > 0 {
 			messages[i].Defer = formatDuration(delay)
 		}
 	}
 	body, _ := json.Marshal(map[string]any{"messages": messages}) // strings cannot fail
-	query := url.Values{"topic": {q.topic}, "declared": {"true"}, "existing": {q.channel}}
-	body, err = n.postRepeatable(ctx, path, query, body)
+	body, err = n.postDirectly(ctx, path, query, body, isRepeatable)
 	if hasCode(err, "NOT_FOUND", "HTTP_404") {
 		n.lacksBatches.Store(n.info.Load())
 		asError(err).temporary = false // if nsqd is away, the single adds wait for it

@@ -36,7 +36,7 @@ func parseAddresses(given []string, hasTLS bool) (urls []string, err error) {
 			}
 			return nil, errors.New("tsq: give the login as Secret, not in URLs")
 		}
-		for _, address := range strings.Fields(strings.ReplaceAll(entry, ",", " ")) {
+		for address := range strings.FieldsSeq(strings.ReplaceAll(entry, ",", " ")) {
 			if address, err = parseAddress(address, hasTLS); err != nil {
 				return nil, err
 			}

@@ -37,6 +37,9 @@ type jobCall struct {
 	DryRun    bool   `json:"dry_run,omitempty"`
 	Running   bool   `json:"running,omitempty"`
 
+	Definition json.RawMessage `json:"definition,omitempty"`
+	Prefix     string          `json:"prefix,omitempty"`
+
 	*replacement
 	*listing
 }
@@ -49,6 +52,8 @@ type replacement struct {
 	DelayMs     int64  `json:"delay_ms,omitempty"`
 	AfterRun    bool   `json:"after_run,omitempty"`
 	IfID        string `json:"if_id,omitempty"`
+	// Children is a pointer, since an empty list differs from none.
+	Children *[]childFields `json:"children,omitempty"`
 }
 
 type listing struct {
@@ -67,6 +72,11 @@ type callReply struct {
 	RecordsSince int64     `json:"records_since"`
 	Counts       countView `json:"counts"`
 	Page         pageView  `json:"page"`
+
+	Schedule     *scheduleView    `json:"schedule"`
+	SchedulePage schedulePageView `json:"schedule_page"`
+	Warnings     []string         `json:"warnings"`
+
 	// These describe a call that has no answer.
 	Status int    `json:"status"`
 	Code   string `json:"code"`
@@ -75,32 +85,34 @@ type callReply struct {
 
 // A jobView has its times in Unix milliseconds.
 type jobView struct {
-	ID            string   `json:"id"`
-	MessageID     string   `json:"message_id"`
-	State         State    `json:"state"`
-	Outcome       string   `json:"outcome"`
-	Attempts      int      `json:"attempts"`
-	Interruptions int      `json:"interruptions"`
-	Repeat        string   `json:"repeat"`
-	Added         int64    `json:"added"`
-	Started       int64    `json:"started"`
-	Due           int64    `json:"due"`
-	Died          int64    `json:"died"`
-	Finished      int64    `json:"finished"`
-	Published     int64    `json:"published"`
-	Worker        string   `json:"worker"`
-	Error         string   `json:"error"`
-	Name          string   `json:"name"`
-	Key           string   `json:"key"`
-	Priority      int      `json:"priority"`
-	Body          string   `json:"body"`
-	BodyBase64    []byte   `json:"body_base64"`
-	HeadersJSON   string   `json:"headers_json"`
-	Running       *jobView `json:"running"`
-	ResultJSON    string   `json:"result_json"`
-	ResultError   string   `json:"result_error"`
-	ProgressJSON  string   `json:"progress_json"`
-	Stopping      bool     `json:"stopping"`
+	ID            string       `json:"id"`
+	MessageID     string       `json:"message_id"`
+	State         State        `json:"state"`
+	Outcome       string       `json:"outcome"`
+	Attempts      int          `json:"attempts"`
+	Interruptions int          `json:"interruptions"`
+	Repeat        string       `json:"repeat"`
+	Added         int64        `json:"added"`
+	Started       int64        `json:"started"`
+	Due           int64        `json:"due"`
+	Died          int64        `json:"died"`
+	Finished      int64        `json:"finished"`
+	Published     int64        `json:"published"`
+	Worker        string       `json:"worker"`
+	Error         string       `json:"error"`
+	Name          string       `json:"name"`
+	Key           string       `json:"key"`
+	Priority      int          `json:"priority"`
+	Body          string       `json:"body"`
+	BodyBase64    []byte       `json:"body_base64"`
+	HeadersJSON   string       `json:"headers_json"`
+	Running       *jobView     `json:"running"`
+	ResultJSON    string       `json:"result_json"`
+	ResultError   string       `json:"result_error"`
+	ProgressJSON  string       `json:"progress_json"`
+	Stopping      bool         `json:"stopping"`
+	Children      *ChildCounts `json:"children"`
+	Parent        string       `json:"parent"`
 }
 
 func (v *jobView) body() []byte {
@@ -117,6 +129,7 @@ type countView struct {
 	Dead     int  `json:"dead"`
 	Finished int  `json:"finished"`
 	Paused   bool `json:"paused"`
+	Parents  int  `json:"waiting_for_children"`
 }
 
 type pageView struct {
@@ -124,6 +137,7 @@ type pageView struct {
 	Next     string     `json:"next"`
 	Complete bool       `json:"complete"`
 	Warnings []string   `json:"warnings"`
+	WaitMs   int64      `json:"wait_ms"`
 }
 
 // An encodedCall is the JSON of one attempt of a call.
@@ -165,9 +179,9 @@ func (call *pendingCall) attempt(ctx context.Context, n *node) (*callReply, erro
 // sharerFor keeps reads apart from changes, which wait for the disk. A list shares no request.
 func (n *node) sharerFor(op string) *sharer[*encodedCall, *callReply] {
 	switch op {
-	case "list":
+	case "list", "list_schedules", "children":
 		return nil
-	case "find", "counts":
+	case "find", "counts", "find_schedule":
 		return n.reads
 	}
 	return n.changes

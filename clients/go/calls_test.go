@@ -127,11 +127,11 @@ func TestUpdateKeepsWhatItDoesNotChange(t *testing.T) {
 	s := newStage(t, &tsq.QueueOptions{OrderBy: "key"})
 	options := tsq.AddOptions{ID: "a", Key: "ann", Name: "mail", Delay: time.Hour, Priority: 3, Attempts: 2, Headers: tsq.Headers{"trace": "t"}}
 	must(s.queue.Add(background, 1, &options))
-	equal(t, must(s.queue.Update(background, "a", tsq.Changes[int]{Data: pointer(2)})), tsq.ResultUpdated)
+	equal(t, must(s.queue.Update(background, "a", tsq.Changes[int]{Data: new(2)})), tsq.ResultUpdated)
 	job := must(s.queue.Find(background, "a"))
 	equal(t, []any{*job.Data, job.Key, job.Name, job.Priority, time.Until(job.Due).Round(time.Minute)}, []any{2, "ann", "mail", 3, time.Hour})
 
-	must(s.queue.Update(background, "a", tsq.Changes[int]{Priority: pointer(0), At: time.Now()}))
+	must(s.queue.Update(background, "a", tsq.Changes[int]{Priority: new(0), At: time.Now()}))
 	stored := s.server.Jobs("q")[2]
 	equal(t, []any{stored.State, string(stored.Body)}, []any{tsq.Waiting, "2"})
 	equal(t, stored.Headers, tsq.Headers{"##id": "a", "##key": "ann", "##max_attempts": "2", "name": "mail", "trace": "t"})
@@ -153,7 +153,7 @@ func TestUpdateDoesNotBringBackAJobThatWasCancelledMeanwhile(t *testing.T) {
 		}
 		return ""
 	}
-	equal(t, must(s.queue.Update(background, "a", tsq.Changes[int]{Data: pointer(2)})), tsq.ResultNotFound)
+	equal(t, must(s.queue.Update(background, "a", tsq.Changes[int]{Data: new(2)})), tsq.ResultNotFound)
 	equal(t, s.count(tsq.Waiting), 0)
 }
 
@@ -213,7 +213,7 @@ func TestSeparateNodesChangeAJobWhereItIs(t *testing.T) {
 	equal(t, must(queue.Retry(background, "dead")), tsq.ResultWaiting)
 
 	equal(t, must(queue.Add(background, 3, &tsq.AddOptions{ID: "dead", Replace: tsq.ReplaceWaiting})).Status, tsq.StatusReplaced)
-	equal(t, must(queue.Update(background, "dead", tsq.Changes[int]{Data: pointer(4)})), tsq.ResultUpdated)
+	equal(t, must(queue.Update(background, "dead", tsq.Changes[int]{Data: new(4)})), tsq.ResultUpdated)
 	equal(t, []int{a.count(tsq.Waiting), b.count(tsq.Waiting), *must(queue.Find(background, "dead")).Data}, []int{0, 1, 4})
 
 	// An add that was repeated at another node is stored on both.

@@ -1,6 +1,6 @@
 // Package tsq runs background jobs, and publishes and consumes messages, over tsq's HTTP API.
 //
-// A [Client] holds the connections, and works with any topic. A [Queue] adds, finds, changes and
+// A [Client] holds the connections, and a [Topic] publishes and consumes events. A [Queue] adds, finds, changes and
 // runs jobs, which it shares with the queues of that name in Node and Python. Both are safe for
 // concurrent use.
 package tsq
@@ -50,6 +50,10 @@ type Config struct {
 	// Transport replaces the library's own, for tracing, a proxy or a test. It cannot be combined
 	// with CAFile or TLS. It should keep as many idle connections as there are concurrent calls.
 	Transport http.RoundTripper
+	// Tracing gives each publish and each call of a handler a span. See the module tsqotel.
+	Tracing Tracing
+	// OutboxTable is the table of "tsq outbox create", for [Topic.PublishTx]; tsq_outbox by default.
+	OutboxTable string
 }
 
 // Client publishes to and consumes any topic.
@@ -58,6 +62,9 @@ type Client struct {
 	turn  atomic.Uint32 // chooses a node while none is healthy
 	calls chan struct{}
 	log   *slog.Logger
+
+	tracing     Tracing // nil without
+	outboxTable string
 
 	declared   sync.Map // of *declaredTopic, by name
 	replicated sync.Map // the topics that a node has called replicated, as keys; see declare
@@ -85,6 +92,9 @@ func NewClient(config Config) (*Client, error) {
 	if config.Transport != nil && isNil(config.Transport) {
 		return nil, fmt.Errorf("tsq: Transport is a nil %T; omit it for the library's own", config.Transport)
 	}
+	if config.Tracing != nil && isNil(config.Tracing) {
+		return nil, fmt.Errorf("tsq: Tracing is a nil %T; omit it for no spans", config.Tracing)
+	}
 	if config.Logger != nil && config.Logger.Handler() == nil {
 		return nil, errors.New("tsq: Logger has no handler; make it with slog.New")
 	}
@@ -102,6 +112,8 @@ func NewClient(config Config) (*Client, error) {
 	c := &Client{
 		calls:       make(chan struct{}, maxCalls),
 		log:         cmp.Or(config.Logger, slog.Default()),
+		tracing:     config.Tracing,
+		outboxTable: cmp.Or(config.OutboxTable, "tsq_outbox"),
 		lease:       lease,
 		callTimeout: cmp.Or(config.Timeout, 2*lease),
 		// Several requests can go unanswered before a lease ends.
@@ -139,7 +151,7 @@ func (config Config) tlsConfig() (*tls.Config, error) {
 		return nil, errors.New("tsq: give either CAFile or TLS.RootCAs")
 	}
 	result.RootCAs = x509.NewCertPool()
-	if !result.RootCAs.AppendCertsFromPEM(pem) {
+	if !result.RootCAs.AppendCertsFromPEM(withoutByteOrderMark(pem)) {
 		return nil, fmt.Errorf("tsq: CAFile: %s has no PEM certificate", config.CAFile)
 	}
 	return result, nil
@@ -259,6 +271,7 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 	var err error = &Error{Code: CodeTimeout, Detail: "the request was not sent", temporary: true}
 	var reconnected []*node
 	var sameNode *node
+	var earlier error // the last failure other than a timeout
 	for failures := 0; limited.Err() == nil; failures++ {
 		n := cmp.Or(only, sameNode)
 		if n == nil {
@@ -266,6 +279,9 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 		}
 		if err = n.try(limited, timeout, send); !c.mayRetry(err) {
 			return err
+		}
+		if !hasCode(err, CodeTimeout) {
+			earlier = err
 		}
 		if hasCode(err, CodeTimeout) || asError(err).mayNeedTime {
 			timeout += timeout / 2 // nsqd may be slow rather than gone
@@ -278,6 +294,10 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 			only = cmp.Or(c.standIn(limited, only), only)
 		}
 		sleep(limited, c.pause(failures))
+	}
+	// The end of the call may have cut its last attempt short.
+	if earlier != nil && hasCode(err, CodeTimeout) {
+		err = fmt.Errorf("%w; before that, %s", err, earlier.Error())
 	}
 	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
 		return fmt.Errorf("%w (%w)", err, ctx.Err())

@@ -22,6 +22,8 @@ type Counts struct {
 	RecordsSince time.Time
 	// Paused reports whether [Queue.Pause] or an operator has paused the queue.
 	Paused bool
+	// WaitingForChildren says how many of the delayed jobs wait for their children.
+	WaitingForChildren int
 }
 
 // Counts counts the jobs in each state. It waits for a failover, and fails if a node stays unreachable.
@@ -50,6 +52,7 @@ func (q *Queue[T]) Counts(ctx context.Context) (Counts, error) {
 func (c Counts) plus(reply *callReply) Counts {
 	c.Waiting += reply.Counts.Waiting
 	c.Delayed += reply.Counts.Delayed
+	c.WaitingForChildren += reply.Counts.Parents
 	c.Running += reply.Counts.Running
 	c.Dead += reply.Counts.Dead
 	c.Finished += reply.Counts.Finished

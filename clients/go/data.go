@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"unicode/utf8"
 )
 
 // maxDepth limits the search for hidden fields, since data may point to itself through a field that
@@ -44,10 +45,37 @@ func encodeData[T any](c *Client, data T) ([]byte, error) {
 				"pass the value itself, or json.RawMessage(text)")
 		}
 	}
-	if bytes.Contains(body, []byte(`\ufffd`)) {
+	if bytes.Contains(body, []byte("\ufffd")) && hasInvalidText(reflect.ValueOf(data), maxDepth) {
 		c.warnOnce("a string in a job's data may not be UTF-8, and JSON replaces such bytes; use a field of type []byte")
 	}
 	return body, c.checkData(reflect.ValueOf(data), body)
+}
+
+// hasInvalidText tells a replaced byte from a replacement character that the data has had before.
+func hasInvalidText(value reflect.Value, depth int) (found bool) {
+	if depth == 0 {
+		return true // it may
+	}
+	switch value.Kind() {
+	case reflect.String:
+		return !utf8.ValidString(value.String())
+	case reflect.Pointer, reflect.Interface:
+		return hasInvalidText(value.Elem(), depth-1)
+	case reflect.Slice, reflect.Array:
+		for i := 0; i < value.Len() && !found; i++ {
+			found = hasInvalidText(value.Index(i), depth-1)
+		}
+	case reflect.Map:
+		for entries := value.MapRange(); !found && entries.Next(); {
+			found = hasInvalidText(entries.Key(), depth-1) || hasInvalidText(entries.Value(), depth-1)
+		}
+	case reflect.Struct:
+		for i := 0; i < value.NumField() && !found; i++ {
+			field := value.Type().Field(i)
+			found = (field.IsExported() || field.Anonymous) && hasInvalidText(value.Field(i), depth-1)
+		}
+	}
+	return found
 }
 
 func isJSONDocument(text []byte) bool {

@@ -2,7 +2,9 @@ package tsq
 
 import (
 	"context"
+	"errors"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -92,10 +94,23 @@ func (t *declaredTopic) declareAgain(ctx context.Context, n *node) error {
 }
 
 // eventSource returns a channel that gets nsqd's defaults for events before its first message.
-func (c *Client) eventSource(topic, channel string) source {
+// If start is not empty, a new channel begins there.
+func (c *Client) eventSource(topic, channel, start string) source {
 	prepared := map[*node]bool{} // only the goroutine that polls uses it
-	confirmsAtOnce := &atomic.Bool{}
+	rules := &finishRules{}
 	prepare := func(ctx context.Context, n *node) error {
+		// At each address, since a declaration would create the channel there without a past.
+		for _, one := range c.nodes {
+			if start == "" || one != n && len(prepared) > 0 {
+				continue
+			}
+			query := url.Values{"topic": {topic}, "channel": {channel}, "from": {start}, "with": {"declaration"}, "events": {"true"}}
+			_, err := one.send(ctx, "POST", "/channel/create", query, []byte("{}"))
+			// A topic that does not exist has no past.
+			if err != nil && !hasCode(err, "TOPIC_NOT_FOUND", "CHANNEL_EXISTS") && (one == n || !errors.Is(err, ErrUnavailable)) {
+				return err
+			}
+		}
 		if known := c.declaredTopic(topic); known != nil {
 			// A deleted topic must not come back without its settings.
 			if err := known.declareAgain(ctx, n); err != nil {
@@ -105,7 +120,7 @@ func (c *Client) eventSource(topic, channel string) source {
 		query := channelQuery(topic, channel)
 		query.Set("events", "true")
 		reply, err := c.declare(ctx, n, query, declaration{})
-		confirmsAtOnce.Store(reply.confirmsAtOnce())
+		rules.learn(reply)
 		return err
 	}
 	whileDeclared := func(send attempt) attempt {
@@ -125,7 +140,7 @@ func (c *Client) eventSource(topic, channel string) source {
 			return err
 		}
 	}
-	return source{topic: topic, channel: channel, whileDeclared: whileDeclared, confirmsAtOnce: confirmsAtOnce}
+	return source{topic: topic, channel: channel, whileDeclared: whileDeclared, finishRules: rules}
 }
 
 // channelsToCheck returns a consumed channel, together with those that the client has declared.

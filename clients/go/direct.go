@@ -1,10 +1,11 @@
 package tsq
 
 // A short call spends most of its time in net/http, which hands each request to two other goroutines.
-// So adds and job calls to an http:// address are written to a socket by the goroutine that makes them.
+// So adds, publishes, job calls and receives to an http:// address are written to a socket by the goroutine that makes them.
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,11 +15,16 @@ import (
 	"net/url"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 )
 
 // maxDirectIdle is small, because concurrent calls share their requests.
 const maxDirectIdle = 16
+
+// maxUncheckedIdle is how long a connection may have been idle before a request that is not safe to
+// repeat. No server closes one so soon.
+const maxUncheckedIdle = 500 * time.Millisecond
 
 // errWasClosed means that the server had closed an idle connection, or has closed it without a response.
 var errWasClosed = errors.New("the connection was closed")
@@ -30,7 +36,7 @@ type directConn struct {
 	usedAt  time.Time
 }
 
-// A directPool has the connections for requests that are safe to repeat.
+// A directPool has the connections of one address.
 type directPool struct {
 	address, basePath string
 	headers           string
@@ -44,14 +50,15 @@ func newDirectPool(address string, header http.Header, dialTimeout time.Duration
 	if err != nil || parsed.Scheme != "http" {
 		return nil
 	}
-	headers := "Host: " + parsed.Host + "\r\n"
+	var headers strings.Builder
+	headers.WriteString("Host: " + parsed.Host + "\r\n")
 	for name := range header {
-		headers += name + ": " + header.Get(name) + "\r\n"
+		headers.WriteString(name + ": " + header.Get(name) + "\r\n")
 	}
 	return &directPool{
 		address:     net.JoinHostPort(parsed.Hostname(), cmp.Or(parsed.Port(), "80")),
 		basePath:    parsed.EscapedPath(),
-		headers:     headers,
+		headers:     headers.String(),
 		dialTimeout: dialTimeout,
 		idle:        make(chan *directConn, maxDirectIdle),
 	}
@@ -64,12 +71,12 @@ func (p *directPool) renewed() *directPool {
 	return &next
 }
 
-// take returns an idle connection, or nil.
-func (p *directPool) take() *directConn {
+// take returns an idle connection, or nil. It closes those that have been idle for too long.
+func (p *directPool) take(maxIdle time.Duration) *directConn {
 	for {
 		select {
 		case conn := <-p.idle:
-			if time.Since(conn.usedAt) < idleTimeout {
+			if time.Since(conn.usedAt) < maxIdle {
 				return conn
 			}
 			conn.Close()
@@ -80,16 +87,18 @@ func (p *directPool) take() *directConn {
 }
 
 func (p *directPool) closeIdle() {
-	for conn := p.take(); conn != nil; conn = p.take() {
-		conn.Close()
-	}
+	p.take(0)
 }
 
 // post fails with errSilent once nothing has been received for the timeout.
-func (p *directPool) post(ctx context.Context, target string, body []byte, timeout time.Duration) (int, []byte, error) {
-	if conn := p.take(); conn != nil {
+func (p *directPool) post(ctx context.Context, target string, body []byte, isRepeatable bool) (int, []byte, error) {
+	timeout, maxIdle := timeoutOf(ctx), maxUncheckedIdle
+	if isRepeatable {
+		maxIdle = idleTimeout
+	}
+	if conn := p.take(maxIdle); conn != nil {
 		// Nothing watches an idle connection, so only a request shows that it was closed.
-		if status, reply, err := p.exchange(ctx, conn, target, body, timeout); err != errWasClosed {
+		if status, reply, err := p.exchange(ctx, conn, target, body, timeout); err != errWasClosed || !isRepeatable {
 			return status, reply, err
 		}
 	}
@@ -97,13 +106,16 @@ func (p *directPool) post(ctx context.Context, target string, body []byte, timeo
 	if err != nil {
 		return 0, nil, err
 	}
-	return p.exchange(ctx, &directConn{Conn: socket, reader: bufio.NewReader(socket)}, target, body, timeout)
+	return p.exchange(ctx, &directConn{Conn: socket, reader: bufio.NewReaderSize(socket, 16<<10)}, target, body, timeout)
 }
 
 func (p *directPool) exchange(ctx context.Context, conn *directConn, target string, body []byte, timeout time.Duration) (int, []byte, error) {
 	request := append(conn.request[:0], "POST "...)
 	request = append(append(request, p.basePath...), target...)
 	request = append(append(request, " HTTP/1.1\r\n"...), p.headers...)
+	if id, ok := ctx.Value(workerIDKey{}).(string); ok {
+		request = append(append(append(request, "X-Tsq-Worker: "...), id...), "\r\n"...)
+	}
 	request = strconv.AppendInt(append(request, "Content-Length: "...), int64(len(body)), 10)
 	conn.request = append(append(request, "\r\n\r\n"...), body...)
 
@@ -145,7 +157,17 @@ func (c *directConn) roundTrip(timeout time.Duration) (*http.Response, []byte, e
 	} else if err != nil {
 		return nil, nil, errWasClosed
 	}
+	buffered, _ := c.reader.Peek(c.reader.Buffered())
+	if body, isUsual := usualBody(buffered); isUsual {
+		body = bytes.Clone(body)
+		_, err = c.reader.Discard(len(buffered))
+		return usualResponse, body, err
+	}
 	response, err := http.ReadResponse(c.reader, nil)
+	// A proxy may send interim responses, such as 103 Early Hints. The deadline limits their number.
+	for err == nil && response.StatusCode < http.StatusOK {
+		response, err = http.ReadResponse(c.reader, nil)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -154,6 +176,35 @@ func (c *directConn) roundTrip(timeout time.Duration) (*http.Response, []byte, e
 		_, err = io.ReadFull(response.Body, reply)
 		return response, reply, err
 	}
-	reply, err := io.ReadAll(progressReader{response.Body, func() { _ = c.SetDeadline(time.Now().Add(timeout)) }})
-	return response, reply, err
+	var reply bytes.Buffer
+	reply.Grow(int(min(response.ContentLength, 1<<20)) + bytes.MinRead)
+	_, err = reply.ReadFrom(progressReader{response.Body, func() { _ = c.SetDeadline(time.Now().Add(timeout)) }})
+	return response, reply.Bytes(), err
+}
+
+// usualResponse stands for every response that usualBody accepts.
+var usualResponse = &http.Response{StatusCode: http.StatusOK}
+
+// usualBody accepts exactly one whole response with the status 200, a length, and a connection that
+// stays open. It spares those the map of headers that net/http would build.
+func usualBody(response []byte) (body []byte, isUsual bool) {
+	rest, isOK := bytes.CutPrefix(response, []byte("HTTP/1.1 200 OK\r\n"))
+	length := ""
+	for isOK {
+		var line []byte
+		if line, rest, isOK = bytes.Cut(rest, []byte("\n")); string(line) == "\r" {
+			return rest, isOK && length == strconv.Itoa(len(rest))
+		}
+		line = bytes.TrimSuffix(line, []byte("\r"))
+		switch name, value, _ := bytes.Cut(line, []byte(": ")); string(name) {
+		case "Content-Length":
+			isOK, length = isOK && length == "", string(value)
+		case "Connection":
+			isOK = isOK && string(value) == "keep-alive"
+		case "Content-Type", "Date", "X-Nsq-Content-Type":
+		default:
+			isOK = false
+		}
+	}
+	return nil, false
 }

@@ -6,17 +6,23 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
 )
 
-// A fieldCheck compares the keys of a job with the fields of a handler's type. That takes a second
-// decoding, so it looks only at the first job, and at those that have left the struct empty.
+const eventAdvice = "give the channel a filter for its kind of event"
+
+var bare = strings.NewReplacer("_", "", "-", "").Replace
+
+// A fieldCheck compares the keys of a job or an event with the fields of a handler's type.
+// That takes a second decoding, so it is done only when the decoded data looks incomplete.
 type fieldCheck struct {
 	kind                 reflect.Type
 	names                []string // as in JSON
+	required             [][]int  // the indexes of the fields that are neither pointers nor omitted when empty
 	hasLooked, hasWarned atomic.Bool
 }
 
@@ -30,15 +36,40 @@ func newFieldCheck(kind reflect.Type) *fieldCheck {
 	}
 	for _, field := range reflect.VisibleFields(kind) {
 		tag := field.Tag.Get("json")
-		if name, _, _ := strings.Cut(tag, ","); tag != "-" && (field.IsExported() || field.Anonymous && name != "") {
-			check.names = append(check.names, cmp.Or(name, field.Name))
+		name, options, _ := strings.Cut(tag, ",")
+		if tag == "-" || !field.IsExported() && (!field.Anonymous || name == "") {
+			continue
+		}
+		check.names = append(check.names, cmp.Or(name, field.Name))
+		if field.Type.Kind() != reflect.Pointer && !field.Anonymous && !strings.Contains(options, "omit") {
+			check.required = append(check.required, field.Index)
 		}
 	}
 	return check
 }
 
-// run takes a pointer to the data that the body was decoded into.
-func (f *fieldCheck) run(w *worker, body []byte, data any) {
+// refuse returns an error for an event that has left a required field empty, and whose keys show a misfit.
+// It takes a pointer to the data that the body was decoded into.
+func (f *fieldCheck) refuse(body []byte, data any) error {
+	if f.required == nil {
+		return nil
+	}
+	value := reflect.Indirect(reflect.ValueOf(data).Elem())
+	isEmpty := func(index []int) bool {
+		field, err := value.FieldByIndexErr(index)
+		return err == nil && field.IsZero()
+	}
+	if !value.IsValid() || !slices.ContainsFunc(f.required, isEmpty) {
+		return nil
+	}
+	if problem := f.problemWith(body, eventAdvice); problem != "" {
+		return fmt.Errorf("the event's JSON does not fit the fields of %v: %s", f.kind, problem)
+	}
+	return nil
+}
+
+// warn looks at the first job or event, and at those that have left the struct empty.
+func (f *fieldCheck) warn(w *worker, body []byte, data any) {
 	if f.names == nil || f.hasWarned.Load() {
 		return
 	}
@@ -46,25 +77,24 @@ func (f *fieldCheck) run(w *worker, body []byte, data any) {
 	if !value.IsValid() || f.hasLooked.Swap(true) && !value.IsZero() {
 		return
 	}
-	var object map[string]json.RawMessage
-	if json.Unmarshal(body, &object) != nil {
-		return
+	subject, advice := "an event", eventAdvice
+	if w.isQueue {
+		subject, advice = "a job", "use WorkByName for several kinds of job"
 	}
-	var keys []string
-	for key := range object {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	if problem := f.problemWith(keys); problem != "" && !f.hasWarned.Swap(true) {
-		w.client.warnOnce(fmt.Sprintf("a job's JSON does not fit the fields of %v", f.kind), "topic", w.topic, "problem", problem)
+	if problem := f.problemWith(body, advice); problem != "" && !f.hasWarned.Swap(true) {
+		w.client.warnOnce(fmt.Sprintf("%s's JSON does not fit the fields of %v", subject, f.kind), "topic", w.topic, "problem", problem)
 	}
 }
 
-func (f *fieldCheck) problemWith(keys []string) string {
+func (f *fieldCheck) problemWith(body []byte, advice string) string {
+	var object map[string]json.RawMessage
+	if json.Unmarshal(withoutByteOrderMark(body), &object) != nil {
+		return ""
+	}
+	keys := slices.Sorted(maps.Keys(object))
 	has := func(names []string, wanted string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, wanted) })
 	}
-	bare := strings.NewReplacer("_", "", "-", "").Replace
 	isShared := len(keys) == 0
 	for _, key := range keys {
 		if has(f.names, key) {
@@ -73,12 +103,12 @@ func (f *fieldCheck) problemWith(keys []string) string {
 		}
 		for _, name := range f.names {
 			if strings.EqualFold(bare(name), bare(key)) && !has(keys, name) {
-				return fmt.Sprintf("%s stays empty, since the job has %.64s; give the field the tag json:%.64q", name, key, key)
+				return fmt.Sprintf("%s stays empty, since the JSON has %.64s; give the field the tag json:%.64q", name, key, key)
 			}
 		}
 	}
 	if isShared {
 		return ""
 	}
-	return fmt.Sprintf("Data stays empty, since it has none of the keys %.256s; add json tags, or use WorkByName for several kinds of job", strings.Join(keys, ", "))
+	return fmt.Sprintf("Data stays empty, since it has none of the keys %.256s; add json tags, or %s", strings.Join(keys, ", "), advice)
 }

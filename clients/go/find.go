@@ -68,6 +68,10 @@ type FoundJob[T any] struct {
 	Progress json.RawMessage
 	// Stopping reports that the job is cancelled, but its run has not ended yet.
 	Stopping bool
+	// Children is set if the job was added with children. It is Delayed until all of them have ended.
+	Children *ChildCounts
+	// Parent is the id of the job whose child this is.
+	Parent string
 }
 
 // Find looks up the latest job with an id. It returns [ErrNotFound] only if every node was asked,
@@ -95,6 +99,7 @@ func foundJob[T any](view *jobView) *FoundJob[T] {
 		Attempts: view.Attempts, Interruptions: view.Interruptions, Repeat: view.Repeat, Error: view.Error, Worker: view.Worker,
 		Added: timeOf(view.Added), Started: timeOf(view.Started), Died: timeOf(view.Died), Finished: timeOf(view.Finished),
 		Result: rawOf(view.ResultJSON), ResultError: view.ResultError, Progress: rawOf(view.ProgressJSON), Stopping: view.Stopping,
+		Children: view.Children, Parent: view.Parent,
 	}
 	if view.State == Delayed {
 		job.Due = timeOf(view.Due)

@@ -1,3 +1,3 @@
 module tsq.invalid/tsq.git/clients/go
 
-go 1.22
+go 1.27

@@ -34,7 +34,7 @@ func Handle[T any](handler func(context.Context, *Job[T]) error) Handler {
 			return fmt.Errorf("cannot decode the job's JSON: %w%s", err, decodingAdvice(message.Body, &job.Data))
 		}
 		if w := workerOf(ctx); w != nil {
-			fields.run(w, message.Body, &job.Data)
+			fields.warn(w, message.Body, &job.Data)
 		}
 		return handler(ctx, job)
 	}
@@ -61,7 +61,7 @@ func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[
 	if err := checkDataType(reflect.TypeFor[T]()); err != nil {
 		return err
 	}
-	return q.client.work(ctx, q.source(reflect.TypeFor[T]()), Handle(handler), orZero(options))
+	return q.work(ctx, q.source(reflect.TypeFor[T]()), Handle(handler), orZero(options))
 }
 
 // WorkByName is like [Queue.Work], with a handler for each job name. A job with another name is
@@ -89,11 +89,11 @@ func (q *Queue[T]) WorkByName(ctx context.Context, handlers Handlers, options *W
 		}
 		return unknownName(name)
 	}
-	return q.client.work(ctx, q.source(nil), route, orZero(options))
+	return q.work(ctx, q.source(nil), route, orZero(options))
 }
 
 func (q *Queue[T]) source(dataType reflect.Type) source {
-	return source{q.topic, q.channel, true, q.whileDeclared, &q.confirmsAtOnce, dataType}
+	return source{topic: q.topic, channel: q.channel, isQueue: true, whileDeclared: q.whileDeclared, finishRules: &q.finishRules, dataType: dataType}
 }
 
 // warnOfOtherTypes is for a program that starts one Work for each kind of job in a queue.

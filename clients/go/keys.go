@@ -33,7 +33,7 @@ func hasOwnKey(jobs []*outgoing) bool {
 
 // checkKeys refuses jobs with a key that the queue has no use for.
 func (q *Queue[T]) checkKeys(ctx context.Context, jobs ...*outgoing) error {
-	if q.keys.isUsed.Load() || !hasOwnKey(jobs) {
+	if q.keys.isUsed.Load() || !hasOwnKey(withChildren(jobs)) {
 		return nil
 	}
 	if err := q.readKeyUse(ctx); err != nil {
@@ -44,7 +44,7 @@ func (q *Queue[T]) checkKeys(ctx context.Context, jobs ...*outgoing) error {
 
 // checkKeysInTx is the same for a call that must also work while nsqd is down, and then not wait each time.
 func (q *Queue[T]) checkKeysInTx(ctx context.Context, jobs []*outgoing) error {
-	if q.keys.isUsed.Load() || !hasOwnKey(jobs) {
+	if q.keys.isUsed.Load() || !hasOwnKey(withChildren(jobs)) {
 		return nil
 	}
 	isStated := func(name string) bool { return q.wanted.Settings[name] != nil && !areOff(q.wanted.Settings, name) }
@@ -82,6 +82,9 @@ func (q *Queue[T]) uselessKey() error {
 
 var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
 
+// fieldSeparators marks the commas between a setting's fields, since a path may have commas too.
+var fieldSeparators = strings.NewReplacer(",json:", "\x00json:", ",header:", "\x00header:")
+
 // warnOfMissingKey reports a job that lacks the value by which its queue orders or shares out jobs.
 // It is called for one job after each declaration, so that later adds cost nothing. A mistyped path
 // misses that job too, and nsqd reports a path that stops matching later.
@@ -94,9 +97,11 @@ func (c *Client) warnOfMissingKey(topic string, settings Settings, job *outgoing
 		if source == "key" && (hasKeyAt("key", job.body) || hasKeyAt("Key", job.body)) {
 			c.warnOnce(name+` "key" reads Key in AddOptions, and not the data; give that, or a path such as "json:/key"`, "topic", topic)
 		}
-		if path, isPointer := strings.CutPrefix(source, "json:/"); isPointer && !hasKeyAt(path, job.body) {
-			c.warnOnce("a job's data has no string or number at the path of "+name+", which therefore does not apply to that job; "+
-				"the path starts at the data, and has the names of the fields in JSON", "topic", topic, "path", source)
+		for field := range strings.SplitSeq(fieldSeparators.Replace(source), "\x00") {
+			if path, isPointer := strings.CutPrefix(field, "json:/"); isPointer && !hasKeyAt(path, job.body) {
+				c.warnOnce("a job's data has no string or number at the path of "+name+", which therefore does not apply to that job; "+
+					"the path starts at the data, and has the names of the fields in JSON", "topic", topic, "path", field)
+			}
 		}
 	}
 }
@@ -104,10 +109,10 @@ func (c *Client) warnOfMissingKey(topic string, settings Settings, job *outgoing
 // hasKeyAt takes a JSON pointer without its first slash.
 func hasKeyAt(path string, body []byte) bool {
 	var value any
-	if json.Unmarshal(body, &value) != nil {
+	if json.Unmarshal(withoutByteOrderMark(body), &value) != nil {
 		return false
 	}
-	for _, token := range strings.Split(path, "/") {
+	for token := range strings.SplitSeq(path, "/") {
 		switch parent := value.(type) {
 		case map[string]any:
 			value = parent[pointerEscapes.Replace(token)]

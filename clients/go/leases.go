@@ -17,6 +17,7 @@ const restartTime = time.Minute
 type lease struct {
 	message    Message // belongs to the handler
 	id, token  string
+	messageID  string
 	node       *node
 	hasOwnID   bool // whether id is the publisher's
 	isSuspect  bool
@@ -52,6 +53,18 @@ func (w *worker) keepRenewing() {
 	for sleep(w.requests, interval); w.requests.Err() == nil; sleep(w.requests, interval) {
 		w.forEachRun(w.checkTimes)
 		w.renewOlderThan(interval / 2)
+		w.probeIfPaused()
+	}
+}
+
+// probeIfPaused keeps Consumer.Connected true to the facts, while the worker sends nothing else.
+func (w *worker) probeIfPaused() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, n := range w.client.nodes {
+		if w.isPaused && n.probing.CompareAndSwap(false, true) {
+			go w.client.probe(n)
+		}
 	}
 }
 

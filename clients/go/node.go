@@ -33,7 +33,7 @@ type node struct {
 	header       http.Header
 	log          *slog.Logger
 	pool         atomic.Pointer[http.Transport]
-	direct       atomic.Pointer[directPool] // used for adds and job calls, unless the address has TLS
+	direct       atomic.Pointer[directPool] // used for short calls, unless the address has TLS
 	custom       http.RoundTripper          // used instead of pool, if set
 	info         atomic.Pointer[nodeInfo]   // set before the first attempt
 	isStale      atomic.Bool                // from a failure, which may be a restart, until info is read again; see refresh
@@ -119,6 +119,11 @@ func (n *node) send(ctx context.Context, method, path string, query url.Values, 
 
 // postRepeatable is like send, for a read, or a change that nsqd recognizes if it is repeated.
 func (n *node) postRepeatable(ctx context.Context, path string, query url.Values, body []byte) ([]byte, error) {
+	return n.postDirectly(ctx, path, query, body, true)
+}
+
+// postDirectly is like send, but avoids net/http where it can.
+func (n *node) postDirectly(ctx context.Context, path string, query url.Values, body []byte, isRepeatable bool) ([]byte, error) {
 	direct := n.direct.Load()
 	// A long body needs a timeout that counts from its last progress.
 	if direct == nil || n.custom != nil || len(body) > sendBuffer {
@@ -128,7 +133,7 @@ func (n *node) postRepeatable(ctx context.Context, path string, query url.Values
 	if len(query) > 0 {
 		target += "?" + query.Encode()
 	}
-	status, reply, err := direct.post(ctx, target, body, timeoutOf(ctx))
+	status, reply, err := direct.post(ctx, target, body, isRepeatable)
 	if n.direct.Load() != direct {
 		direct.closeIdle() // it was replaced during the request
 	}

@@ -20,6 +20,7 @@ var unmarshaler = reflect.TypeFor[json.Unmarshaler]()
 
 // decodeData is like json.Unmarshal, but an integer beyond ±2^53 in an "any" becomes a json.Number.
 func decodeData(body []byte, into any) error {
+	body = withoutByteOrderMark(body)
 	if !hasLongNumber(body) || !json.Valid(body) {
 		return json.Unmarshal(body, into)
 	}
@@ -30,6 +31,11 @@ func decodeData(body []byte, into any) error {
 	}
 	restoreFloats(reflect.ValueOf(into))
 	return nil
+}
+
+// withoutByteOrderMark skips the mark with which editors on Windows begin a file, as nsqd's filters do.
+func withoutByteOrderMark(text []byte) []byte {
+	return bytes.TrimPrefix(text, []byte("\ufeff"))
 }
 
 // hasLongNumber spares most jobs the slower decoding. It also finds digits in a string.

@@ -1,12 +1,16 @@
 package tsq
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/hex"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // outboxRow casts each parameter from text, since some drivers would encode JSON a second time.
@@ -31,7 +35,7 @@ func (q *Queue[T]) AddTx(ctx context.Context, tx Tx, data T, options *AddOptions
 	if err != nil {
 		return Added{}, err
 	}
-	err = q.insert(ctx, tx, []*outgoing{job})
+	err = q.insertTraced(ctx, tx, []*outgoing{job})
 	q.warnIfOwnID(ctx, job)
 	return job.result(), err
 }
@@ -45,7 +49,7 @@ func (q *Queue[T]) AddBulkTx(ctx context.Context, tx Tx, jobs []NewJob[T]) ([]Ad
 	if err != nil {
 		return nil, err
 	}
-	err = q.insert(ctx, tx, all)
+	err = q.insertTraced(ctx, tx, all)
 	q.warnIfOwnID(ctx, all...)
 	return resultsOf(all), err
 }
@@ -63,47 +67,109 @@ func (q *Queue[T]) CancelTx(ctx context.Context, tx Tx, id string) error {
 	q.declareInBackground(nil)
 	statement := q.insertOf(fmt.Sprintf(outboxRow, 1, 2, 3, 4, 5, 6))
 	headers := Headers{"##cancel": randomID()}
-	return q.write(ctx, tx, statement, q.topic, cancellation, "", id, headers.encode(), nil)
+	return q.outbox().write(ctx, tx, statement, q.topic, cancellation, "", id, headers.encode(), nil)
 }
 
 // checkOutbox returns the transaction to use. It checks the queue's name too, since nsqd sees a row
 // only after its transaction has committed.
-func (q *Queue[T]) checkOutbox(tx Tx) (Tx, error) {
+func (q *Queue[T]) checkOutbox(tx Tx) (Tx, error) { return q.outbox().check(tx, "queue") }
+
+// An outbox is a table, as one topic uses it.
+type outbox struct {
+	client       *Client
+	table, topic string
+}
+
+func (q *Queue[T]) outbox() outbox { return outbox{q.client, q.outboxTable, q.topic} }
+
+func (o outbox) check(tx Tx, kind string) (Tx, error) {
 	if tx = withoutBun(tx); tx == nil {
 		return nil, errNoTransaction
 	}
-	if !tableName.MatchString(q.outboxTable) {
-		return nil, fmt.Errorf("tsq: OutboxTable must be name or schema.name in lower case, but is %q", q.outboxTable)
+	if !tableName.MatchString(o.table) {
+		return nil, fmt.Errorf("tsq: OutboxTable must be name or schema.name in lower case, but is %q", o.table)
 	}
-	if len(q.topic) > 64 || !validName.MatchString(q.topic) {
-		return nil, fmt.Errorf("tsq: the queue cannot be named %q: %s%s", q.topic, nameRule, topicAdvice(q.topic))
+	if len(o.topic) > 64 || !validName.MatchString(o.topic) {
+		return nil, fmt.Errorf("tsq: the %s cannot be named %q: %s%s", kind, o.topic, nameRule, topicAdvice(o.topic))
 	}
 	return tx, nil
 }
 
-func (q *Queue[T]) quotedTable() string {
-	return `"` + strings.Replace(q.outboxTable, ".", `"."`, 1) + `"`
+func (q *Queue[T]) quotedTable() string { return q.outbox().quotedTable() }
+
+func (o outbox) quotedTable() string {
+	return `"` + strings.Replace(o.table, ".", `"."`, 1) + `"`
 }
 
 func (q *Queue[T]) insertOf(rows ...string) string {
 	return "INSERT INTO " + q.quotedTable() + " (topic, body, key, id, headers, deliver_at) VALUES " + strings.Join(rows, ", ")
 }
 
-func (q *Queue[T]) write(ctx context.Context, tx Tx, statement string, args ...any) error {
+// undefinedTable is PostgreSQL's code for a missing table.
+const undefinedTable = "42P01"
+
+func (o outbox) write(ctx context.Context, tx Tx, statement string, args ...any) error {
 	if isConnection(tx) {
-		q.client.warnOnce("a connection was passed as Tx, so unless it has run BEGIN, a rollback does not undo the call; pass the transaction from Begin", "topic", q.topic)
+		o.client.warnOnce("a connection was passed as Tx, so unless it has run BEGIN, a rollback does not undo the call; pass the transaction from Begin", "topic", o.topic)
 	}
 	if _, err := tx.ExecContext(ctx, statement, args...); err != nil {
-		return fmt.Errorf("tsq: cannot write to the outbox %s: %w", q.outboxTable, err)
+		advice := ""
+		if state := (interface{ SQLState() string })(nil); errors.As(err, &state) && state.SQLState() == undefinedTable {
+			advice = "; run tsq outbox create, and pass its --table as the option OutboxTable"
+		}
+		return fmt.Errorf("tsq: cannot write to the outbox %s: %w%s", o.table, err, advice)
 	}
 	return nil
+}
+
+// insertEvents writes rows without a token, by which the relay would take them for jobs.
+func (c *Client) insertEvents(ctx context.Context, tx Tx, topic string, events []*outgoing) error {
+	o := outbox{c, c.outboxTable, topic}
+	tx, err := o.check(tx, "topic")
+	err = cmp.Or(err, refusePool(tx))
+	for _, m := range events {
+		err = cmp.Or(err, checkLength("ID", m.id), checkLength("Key", m.key))
+		if err == nil && len(m.body) == 0 {
+			err = errors.New("tsq: " + causeOfCode["MSG_EMPTY"])
+		}
+	}
+	for rest := events; len(rest) > 0 && err == nil; {
+		count := batchLength(rest)
+		var rows []string
+		var args []any
+		for _, m := range rest[:count] {
+			var text, binary, delayMs any = string(m.body), nil, nil
+			// PostgreSQL's text cannot hold a zero byte.
+			if !utf8.Valid(m.body) || bytes.IndexByte(m.body, 0) >= 0 {
+				text, binary = nil, hex.EncodeToString(m.body)
+			}
+			if delay := m.delay(); delay > 0 {
+				delayMs = float64(delay) / float64(time.Millisecond)
+			}
+			n := len(args)
+			rows = append(rows, fmt.Sprintf(strings.TrimSuffix(outboxRow, ")")+", decode($%d::text, 'hex'))", n+1, n+2, n+3, n+4, n+5, n+6, n+7))
+			args = append(args, topic, text, m.key, m.id, m.headers.encode(), delayMs, binary)
+		}
+		err = o.write(ctx, tx, "INSERT INTO "+o.quotedTable()+" (topic, body, key, id, headers, deliver_at, body_bytes) VALUES "+strings.Join(rows, ", "), args...)
+		rest = rest[count:]
+	}
+	if err == nil {
+		for _, m := range events {
+			m.status = StatusOutbox
+		}
+	}
+	return err
+}
+
+func (q *Queue[T]) insertTraced(ctx context.Context, tx Tx, jobs []*outgoing) error {
+	return q.client.traceSend(ctx, q.topic, jobs, func(ctx context.Context) error { return q.insert(ctx, tx, jobs) })
 }
 
 func (q *Queue[T]) insert(ctx context.Context, tx Tx, jobs []*outgoing) error {
 	tx, err := q.checkOutbox(tx)
 	err = cmp.Or(err, refusePool(tx))
 	for _, job := range jobs {
-		err = cmp.Or(err, checkLength("ID", job.id), checkLength("Key", job.key))
+		err = cmp.Or(err, checkLength("ID", job.id), checkLength("Key", job.key), q.packForOutbox(job))
 	}
 	if err != nil {
 		return err
@@ -115,7 +181,7 @@ func (q *Queue[T]) insert(ctx context.Context, tx Tx, jobs []*outgoing) error {
 	for rest := jobs; len(rest) > 0; {
 		count := batchLength(rest)
 		statement, args := q.insertStatement(rest[:count])
-		if err := q.write(ctx, tx, statement, args...); err != nil {
+		if err := q.outbox().write(ctx, tx, statement, args...); err != nil {
 			return err
 		}
 		rest = rest[count:]

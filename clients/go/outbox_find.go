@@ -37,8 +37,12 @@ func (q *Queue[T]) FindTx(ctx context.Context, tx Tx, id string) (*FoundJob[T], 
 	}
 	if row != nil && !row.has("##cancel") {
 		priority, _ := strconv.Atoi(row.Headers["##priority"]) // 0 without the header
+		var children *ChildCounts
+		if packed := (family{}); row.has(familyHeader) && json.Unmarshal([]byte(row.Body), &packed) == nil {
+			row.Body, children = packed.Body, &ChildCounts{Total: len(packed.Children)}
+		}
 		data := dataOf[T]([]byte(row.Body))
-		return &FoundJob[T]{ID: id, State: InOutbox, Data: data, Name: row.Headers["name"], Key: row.Key, Priority: priority, Due: row.Due}, nil
+		return &FoundJob[T]{ID: id, State: InOutbox, Data: data, Name: row.Headers["name"], Key: row.Key, Priority: priority, Due: row.Due, Children: children}, nil
 	}
 	job, err := q.Find(ctx, id)
 	if err != nil || row == nil || !job.State.hasNotStarted() {

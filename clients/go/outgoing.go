@@ -37,8 +37,10 @@ type outgoing struct {
 	at         time.Time
 	replace    Replace
 	maxRunTime time.Duration
-	hasShared  bool      // whether an attempt has shared its request; see sharer
-	status     AddStatus // set once it is stored
+	children   []*outgoing     // nil without the option
+	options    *PublishOptions // of an event
+	hasShared  bool            // whether an attempt has shared its request; see sharer
+	status     AddStatus       // set once it is stored
 }
 
 func (c *Client) checkOptions(options *PublishOptions) error {
@@ -123,10 +125,13 @@ func (c *Client) newOutgoing(body []byte, options PublishOptions) (*outgoing, er
 // newEvent is for Publish. A job's random id is how the job is found, so it has no such mark.
 func (c *Client) newEvent(body []byte, options PublishOptions) (*outgoing, error) {
 	m, err := c.newOutgoing(body, options)
-	if err == nil && !m.hasOwnID {
+	if err != nil {
+		return nil, err
+	}
+	if m.options = &options; !m.hasOwnID {
 		m.id = fallbackID()
 	}
-	return m, err
+	return m, nil
 }
 
 // fallbackID returns a random UUID of the form that nsqd ranks below an id in the body: it has
@@ -135,6 +140,9 @@ func fallbackID() string {
 	id := randomID()
 	return id[:8] + "-" + id[8:12] + "-8" + id[12:15] + "-8" + id[15:18] + "-" + id[18:22] + "74737100"
 }
+
+// isCall reports whether it is sent as a job call, which is no part of a batch.
+func (m *outgoing) isCall() bool { return m.replace != "" || m.children != nil }
 
 func (m *outgoing) delay() time.Duration {
 	if m.at.IsZero() {
@@ -193,7 +201,7 @@ var settingForHeader = map[string]string{
 
 // settingsFor returns the settings without which nsqd would ignore some option of these jobs.
 func settingsFor(jobs ...*outgoing) (settings []string) {
-	for _, job := range jobs {
+	for _, job := range withChildren(jobs) {
 		settings = withSettingsFor(job.headers, settings)
 	}
 	return settings

@@ -54,20 +54,20 @@ func IsLastAttempt(ctx context.Context) bool {
 
 // Queue is a queue of jobs whose data has the type T.
 type Queue[T any] struct {
-	client         *Client
-	topic          string
-	channel        string
-	outboxTable    string
-	wanted         declaration
-	needed         []string     // the settings that its schedules need
-	invalid        error        // what is wrong with its options
-	declaring      sync.Map     // see declareInBackground
-	incarnation    atomic.Value // a string that identifies the topic, from the last declaration
-	deletions      atomic.Int64 // how often the queue was found to be missing
-	isReplicated   atomic.Bool  // whether a declaration has ever shown that
-	confirmsAtOnce atomic.Bool  // as of the last declaration
-	keys           keyUse
-	states         map[*node]*queueState
+	client       *Client
+	topic        string
+	channel      string
+	outboxTable  string
+	wanted       declaration
+	needed       []string     // the settings that its schedules need
+	invalid      error        // what is wrong with its options
+	declaring    sync.Map     // see declareInBackground
+	incarnation  atomic.Value // a string that identifies the topic, from the last declaration
+	deletions    atomic.Int64 // how often the queue was found to be missing
+	isReplicated atomic.Bool  // whether a declaration has ever shown that
+	finishRules  finishRules
+	keys         keyUse
+	states       map[*node]*queueState
 }
 
 // queueState is what a queue has declared at one address.
@@ -238,7 +238,7 @@ func (q *Queue[T]) sendDeclaration(ctx context.Context, n *node) error {
 		}
 	}
 	q.states[n].longestRunTime.Store(reply.Limits.MaxOwnRunTimeMs * int64(time.Millisecond))
-	q.confirmsAtOnce.Store(reply.confirmsAtOnce())
+	q.finishRules.learn(reply)
 	q.keys.learn(reply.Settings)
 	q.states[n].unchecked.Store(&reply.Settings)
 	if err := q.divideRate(ctx, n, reply.Settings); err != nil {

@@ -20,26 +20,6 @@ type receiveRequest struct {
 	Existing string `json:"existing,omitempty"`
 }
 
-type receiveReply struct {
-	tokenReply
-	Messages []struct {
-		Token      string  `json:"token"`
-		ID         string  `json:"id"`
-		PublishID  string  `json:"publish_id"`
-		Key        string  `json:"key"`
-		Attempts   int     `json:"attempts"`
-		Suspect    bool    `json:"suspect"`
-		RunLimitMs int64   `json:"run_limit_ms"` // the job's own
-		Headers    Headers `json:"headers"`
-		Text       string  `json:"body"`
-		Bytes      []byte  `json:"body_base64"`
-	} `json:"messages"`
-	Scope        string `json:"scope"`
-	MaxRunTimeMs int64  `json:"max_run_time_ms"`
-	MaxAttempts  int    `json:"max_attempts"`
-	KeepsResults bool   `json:"keeps_results"`
-}
-
 // receive finishes some leases, and asks for up to count new ones.
 func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lease) ([]*lease, error) {
 	request := receiveRequest{
@@ -57,13 +37,20 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 		if err := n.refresh(ctx); err != nil {
 			return err
 		}
-		return n.sendJSON(ctx, "POST", "/receive", nil, request, &reply)
+		body, _ := marshalPlain(request) // it has only strings and numbers
+		body, err := n.postDirectly(ctx, "/receive", nil, body, false)
+		if reply = (receiveReply{Messages: make([]receivedMessage, 0, min(count, w.lastCount))}); err != nil || reply.readUsual(body) {
+			return err
+		}
+		reply = receiveReply{}
+		return n.decode("/receive", body, &reply)
 	}
 	if !w.isQueue {
 		request.Existing = w.client.channelsToCheck(w.topic, w.channel)
 	}
 	// Stopping does not abort the request, since a batch on its way would wait for its lease.
 	err := n.try(w.requests, wait+w.client.requestTimeout, w.whileDeclared(send))
+	w.lastCount = len(reply.Messages)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil {
@@ -94,6 +81,7 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 		l := &lease{
 			id:         cmp.Or(m.PublishID, m.ID),
 			token:      m.Token,
+			messageID:  m.ID,
 			node:       n,
 			hasOwnID:   m.PublishID != "",
 			isSuspect:  m.Suspect,
@@ -101,15 +89,18 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 			receivedAt: now,
 			renewedAt:  now,
 		}
-		maxAttempts := reply.MaxAttempts
+		attempts, maxAttempts := int(m.Attempts), int(reply.MaxAttempts)
 		if own := m.Headers["##max_attempts"]; own != "" {
 			maxAttempts, _ = strconv.Atoi(own) // nsqd has checked it
 		}
-		l.keepsResult, l.isLastAttempt = reply.KeepsResults && w.isQueue, maxAttempts > 0 && m.Attempts >= maxAttempts
+		l.keepsResult, l.isLastAttempt = reply.KeepsResults && w.isQueue, maxAttempts > 0 && attempts >= maxAttempts
 		if _, hasOwn := m.Headers[runTimeHeader]; hasOwn && m.RunLimitMs == 0 {
 			w.client.warnOnce("a job's own MaxRunTime has no effect: it must be a duration from 1s to 7d", "topic", w.topic)
 		}
-		l.message = Message{ID: l.id, Key: m.Key, Attempts: m.Attempts, Headers: m.Headers, Body: m.Bytes}
+		l.message = Message{
+			ID: l.id, Key: m.Key, Attempts: attempts, Headers: m.Headers, Body: m.Bytes,
+			Topic: w.topic, Channel: w.channel, Published: time.UnixMilli(m.PublishedMs), MessageID: m.ID,
+		}
 		if m.Bytes == nil {
 			l.message.Body = []byte(m.Text)
 		}

@@ -97,6 +97,9 @@ func (q *Queue[T]) encodeChanges(id string, changes Changes[T]) (changed *outgoi
 
 // applyChanges completes the changed job with what it keeps of the stored one.
 func applyChanges(stored *jobView, job outgoing, changesPriority bool) (*outgoing, replacement, error) {
+	if stored.Children != nil || stored.Parent != "" {
+		return nil, replacement{}, fmt.Errorf("tsq: the job %s is a parent or a child, and an update would take it out of its family; add the parent again with Replace", job.id)
+	}
 	// Another client may have given a header any JSON value.
 	var headers map[string]json.RawMessage
 	if json.Unmarshal([]byte(stored.HeadersJSON), &headers) != nil || !isText(headers["##id"], job.id) {
@@ -135,18 +138,22 @@ func (q *Queue[T]) warnIfMoved(stored *jobView, changed *outgoing) {
 	// A job that waits for a retry holds up its key, whereas one that was added with a delay does not.
 	hadPlace := stored.State == Waiting || stored.Attempts > 0
 	orderBy, _ := q.keys.orderBy.Load().(string)
-	if hadPlace && changed.delay() <= 0 && (orderBy == "key" && stored.Key != "" || strings.HasPrefix(orderBy, "json:")) {
+	if hadPlace && changed.delay() <= 0 && (orderBy == "key" && stored.Key != "" || strings.Contains(orderBy, ":")) {
 		q.client.warnOnce("Update moves a job behind any other jobs with its value of order_by", "topic", q.topic, "id", changed.id)
 	}
 }
 
-// replace is an add with the option Replace.
-func (q *Queue[T]) replace(ctx context.Context, job *outgoing) error {
+// addByCall is an add with the option Replace or Children.
+func (q *Queue[T]) addByCall(ctx context.Context, job *outgoing) error {
 	scope, err := q.scopeOfID(ctx, job.id)
 	if err != nil {
 		return err
 	}
 	fields := replacement{AfterRun: job.replace == ReplaceAfterRun}
+	if job.children != nil {
+		children := job.childFields()
+		fields.Children = &children
+	}
 	if len(job.headers) > 0 {
 		fields.HeadersJSON = job.headers.encode()
 	}
@@ -180,6 +187,9 @@ func (q *Queue[T]) sendReplacement(ctx context.Context, scope *node, job *outgoi
 		fields.BodyBase64 = job.body
 	}
 	call := &pendingCall{jobCall: q.newChange("replace", job.id)}
+	if job.children != nil && job.replace == "" {
+		call.Op = "add"
+	}
 	call.EachNode, call.replacement = scope != nil, &fields
 	err = q.client.call(ctx, scope, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) error {
 		fields.DelayMs = max(wholeMilliseconds(job.delay()), 0)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -67,25 +68,57 @@ func (r tokenReply) outcome(i int) string {
 	return r.Results[i].Outcome
 }
 
+// finishRules are what the last declaration has shown of how to send finishes.
+type finishRules struct {
+	confirmsAtOnce atomic.Bool // whether a response waits for no disk or replica
+	hasKeys        atomic.Bool // whether a finish may let the next message of its key go
+}
+
+func (r *finishRules) learn(d declared) {
+	r.confirmsAtOnce.Store(d.Durability == "memory" || d.Durability == "written")
+	r.hasKeys.Store(!areOff(d.Settings, "order_by", "fair_by"))
+}
+
 // finishSoon leaves a finish to the next /receive, or else to a timer. It needs the lock.
 func (w *worker) finishSoon(l *lease) {
-	if w.finished = append(w.finished, l); len(w.finished) > 1 || w.isLingering {
+	if w.finished = append(w.finished, l); len(w.finished) > 1 {
+		return
+	}
+	if w.finishedAt = time.Now(); w.isLingering {
 		return
 	}
 	wait := linger
 	if w.hasBacklog {
 		wait = backlogLinger
 	}
-	w.flushTimer = time.AfterFunc(wait, func() { w.takeFinished(nil) })
+	w.flushAfter(wait)
+}
+
+// flushAfter makes sure that the finishes are sent in time, even without a /receive. It needs the lock.
+func (w *worker) flushAfter(wait time.Duration) {
+	if w.flushTimer == nil {
+		w.flushTimer = time.AfterFunc(wait, func() { w.takeFinished(nil) })
+	}
+}
+
+// mayGather reports whether the finishes can be left to a later /receive than the next. It needs the lock.
+func (w *worker) mayGather() bool {
+	count := len(w.finished)
+	return count > 0 && count < maxGathered && w.hasBacklog && !w.hasKeys.Load() && w.freeSlots() > 0 && time.Since(w.finishedAt) < gatherTime
 }
 
 // takeFinished returns the leases that a /receive to the node is to finish, and the number of free
-// slots. It finishes the others by itself.
-func (w *worker) takeFinished(n *node) (taken []*lease, free int) {
+// slots. It finishes the others by itself, unless they are still gathering.
+func (w *worker) takeFinished(n *node) (taken []*lease, free int, areGathering bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if n != nil && w.mayGather() {
+		w.flushAfter(backlogLinger) // the request may be slow
+		return nil, w.freeSlots(), true
+	}
 	if w.flushTimer != nil {
 		w.flushTimer.Stop()
+		w.flushTimer = nil
 	}
 	for _, leases := range groupByNode(w.finished) {
 		if leases[0].node == n && taken == nil {
@@ -99,7 +132,7 @@ func (w *worker) takeFinished(n *node) (taken []*lease, free int) {
 		w.respond(taken, finish)
 		taken = nil
 	}
-	return taken, free
+	return taken, free, false
 }
 
 // sendGathered finishes the leases that have gathered for a node, unless enough requests are under
@@ -235,7 +268,12 @@ func (w *worker) warnUnconfirmed(l *lease, reason error) {
 func (w *worker) sendTokens(leases []*lease, r response) (reply tokenReply, err error) {
 	r.Tokens = entriesOf(leases, r.path)
 	err = w.client.pick(leases[0].node).try(w.requests, w.client.requestTimeout, func(ctx context.Context, n *node) error {
-		return n.sendJSON(ctx, "POST", r.path, nil, r, &reply)
+		body, _ := marshalPlain(r) // it has only strings
+		body, err := n.postDirectly(ctx, r.path, nil, body, false)
+		if err != nil {
+			return err
+		}
+		return n.decode(r.path, body, &reply)
 	})
 	if err != nil {
 		reply.Results = asError(err).results

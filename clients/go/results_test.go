@@ -70,12 +70,10 @@ func TestWaitsShareRequestsAndEndWithTheirContext(t *testing.T) {
 	equal(t, []any{reasonOf(err), errors.Is(err, context.DeadlineExceeded)}, []any{tsq.ReasonTimeout, true})
 	var waits sync.WaitGroup
 	for range 2000 {
-		waits.Add(1)
-		go func() {
-			defer waits.Done()
+		waits.Go(func() {
 			_, err := tsq.ResultOf[int](background, s.queue, "a")
 			equal(t, reasonOf(err), tsq.ReasonCancelled)
-		}()
+		})
 	}
 	for s.sent(`"for":"result"`) < 2001 {
 		time.Sleep(10 * time.Millisecond)

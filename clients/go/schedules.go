@@ -2,6 +2,7 @@ package tsq
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -41,21 +42,58 @@ func (c *Client) encodeSchedules(topic string, schedules map[string]Schedule) (j
 	definitions := map[string]Settings{}
 	var jobs []*outgoing
 	for name, s := range schedules {
-		job, err := encodeJob(c, s.Data, AddOptions{
-			ID: s.ID, Name: s.Name, Key: s.Key, Priority: s.Priority, Attempts: s.Attempts, Retry: s.Retry, MaxRunTime: s.MaxRunTime,
-		})
-		if err = cmp.Or(err, s.checkTiming()); err != nil {
+		definition, job, err := c.encodeSchedule(s)
+		if err != nil {
 			return nil, nil, fmt.Errorf("%w (schedule %q)", err, name)
 		}
-		jobs = append(jobs, job)
-		definitions[topic+"."+name] = withoutZeros(Settings{
-			"cron": s.Cron, "zone": s.Zone, "every": s.Every, "missed": s.Missed, "max_missed": s.MaxMissed,
-			"body": string(job.body), "job_name": s.Name, "key": s.Key,
-			"priority": s.Priority, "max_attempts": s.Attempts, "retry": s.Retry, "max_run_time": s.MaxRunTime, "id": s.ID,
-		})
+		definitions[topic+"."+name], jobs = definition, append(jobs, job)
 	}
 	encoded, err := json.Marshal(definitions)
 	return encoded, settingsFor(jobs...), err
+}
+
+// encodeSchedule returns a definition, and a job like those that it adds.
+func (c *Client) encodeSchedule(s Schedule) (Settings, *outgoing, error) {
+	job, err := encodeJob(c, s.Data, AddOptions{
+		ID: s.ID, Name: s.Name, Key: s.Key, Priority: s.Priority, Attempts: s.Attempts, Retry: s.Retry, MaxRunTime: s.MaxRunTime,
+	})
+	if err = cmp.Or(err, s.checkTiming()); err != nil {
+		return nil, nil, err
+	}
+	return withoutZeros(Settings{
+		"cron": s.Cron, "zone": s.Zone, "every": s.Every, "missed": s.Missed, "max_missed": s.MaxMissed,
+		"body": string(job.body), "job_name": s.Name, "key": s.Key,
+		"priority": s.Priority, "max_attempts": s.Attempts, "retry": s.Retry, "max_run_time": s.MaxRunTime, "id": s.ID,
+	}), job, nil
+}
+
+// scheduleRenewal is how often a worker tells nsqd that it still lists its queue's schedules.
+const scheduleRenewal = 10 * time.Second
+
+// work runs a worker. Its renewals make the declared schedules outlast the start of an older release.
+func (q *Queue[T]) work(ctx context.Context, from source, handler Handler, options WorkOptions) error {
+	if q.wanted.Schedules != nil {
+		renewing, stop := context.WithCancel(ctx)
+		defer stop()
+		go func() {
+			for sleep(renewing, scheduleRenewal); renewing.Err() == nil; sleep(renewing, scheduleRenewal) {
+				_ = q.client.call(renewing, nil, q.renewSchedules) // the worker reports an nsqd that it cannot reach
+			}
+		}()
+	}
+	return q.client.work(ctx, from, handler, options)
+}
+
+func (q *Queue[T]) renewSchedules(ctx context.Context, n *node) error {
+	incarnation, _ := q.incarnation.Load().(string)
+	if incarnation == "" || len(q.client.nodes) > 1 && !n.isReplicated() {
+		return nil
+	}
+	query := channelQuery(q.topic, q.channel)
+	query.Set("repeat", incarnation)
+	query.Set("renew", "true")
+	renewal := declaration{Schedules: q.wanted.Schedules, Version: q.wanted.Version}
+	return n.sendJSON(ctx, "PUT", "/channel/declare", query, renewal, &struct{}{})
 }
 
 // checkTiming names the fields for what nsqd would refuse in its own terms, and for robfig/cron's syntax.

@@ -15,11 +15,7 @@ import (
 func together(count int, call func()) {
 	var calls sync.WaitGroup
 	for range count {
-		calls.Add(1)
-		go func() {
-			defer calls.Done()
-			call()
-		}()
+		calls.Go(call)
 	}
 	calls.Wait()
 }

@@ -106,11 +106,9 @@ func (s *socketStage) together(t *testing.T, hanging chan struct{}, ids []string
 	outcomes := make([]string, len(ids))
 	var all sync.WaitGroup
 	for i, id := range ids {
-		all.Add(1)
-		go func() {
-			defer all.Done()
+		all.Go(func() {
 			outcomes[i] = call(background, id)
-		}()
+		})
 	}
 	for gathered() < len(ids) {
 		time.Sleep(time.Millisecond)

@@ -183,8 +183,6 @@ func equal[T any](t *testing.T, got, want T) {
 	}
 }
 
-func pointer[T any](value T) *T { return &value }
-
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)

@@ -44,6 +44,12 @@ type Message struct {
 	Attempts int
 	Headers  Headers
 	Body     []byte
+	// Topic and Channel say where it was received.
+	Topic, Channel string
+	// Published is when nsqd has stored it.
+	Published time.Time
+	// MessageID is nsqd's own id for it.
+	MessageID string
 }
 
 // PublishOptions are the options of a message or a job.
@@ -75,6 +81,10 @@ type PublishOptions struct {
 	// MaxRunTime overrides the setting max_run_time for this job, from 1 s to 7 days. When an attempt
 	// reaches it, the handler's context ends, and the attempt has failed.
 	MaxRunTime time.Duration
+	// Children are up to 10,000 jobs that are added atomically with this one. This job runs once every
+	// child has ended, also if some are dead, and reads them with [Queue.Children]. Only a queue with
+	// KeepResults and without OrderBy takes them.
+	Children []Child
 }
 
 // Declare creates a topic and a channel, with settings that may be nil.
@@ -107,36 +117,10 @@ func (c *Client) Declare(ctx context.Context, topic, channel string, settings Se
 
 // Publish returns once nsqd has stored the message. The options may be nil.
 // A message with the ID of an earlier one is stored once within the topic's dedupe_for, and so is a
-// request that is sent again.
+// request that is sent again. A [Topic] also takes typed data, bulks and transactions.
 func (c *Client) Publish(ctx context.Context, topic string, body []byte, options *PublishOptions) error {
-	if err := c.check(ctx); err != nil {
-		return err
-	}
-	c.warnIfForwarded(ctx, topic, options)
-	message, err := c.newEvent(body, orZero(options))
-	if err != nil {
-		return err
-	}
-	if message.replace != "" {
-		return errors.New("tsq: Replace needs a Queue")
-	}
-	if orZero(options).ReuseID {
-		return errors.New("tsq: ReuseID needs a Queue")
-	}
-	query := message.publishQuery(topic)
-	query.Set("durable", "true")
-	send := func(ctx context.Context, n *node) error {
-		_, err := n.send(ctx, "POST", "/pub", query, body)
-		if err == nil && options != nil {
-			c.checkEffects(ctx, n, topic, options)
-		}
-		return err
-	}
-	if known := c.declaredTopic(topic); known != nil {
-		query.Set("existing", known.channelNames())
-		send = known.whileDeclared(send)
-	}
-	return explainName(explainDelay(c.call(ctx, nil, send), message), topic, "")
+	_, err := NewTopic[[]byte](c, topic).Publish(ctx, body, options)
+	return err
 }
 
 // Consume handles a channel's messages as [Queue.Work] does jobs. It creates a missing channel.
@@ -149,7 +133,7 @@ func (c *Client) Consume(ctx context.Context, topic, channel string, handler fun
 	if handler == nil {
 		return errNoHandler
 	}
-	return explainName(c.work(ctx, c.eventSource(topic, channel), handler, orZero(options)), topic, channel)
+	return explainName(c.work(ctx, c.eventSource(topic, channel, ""), handler, orZero(options)), topic, channel)
 }
 
 type declaration struct {
@@ -169,9 +153,6 @@ type declared struct {
 		MaxOwnRunTimeMs int64 `json:"max_own_run_time"`
 	} `json:"limits"`
 }
-
-// confirmsAtOnce reports whether a response waits for no disk or replica.
-func (d declared) confirmsAtOnce() bool { return d.Durability == "memory" || d.Durability == "written" }
 
 // declare also tells a node if another replicates the topic, so that it does not keep that on one disk.
 func (c *Client) declare(ctx context.Context, n *node, query url.Values, wanted declaration) (declared, error) {
@@ -200,9 +181,7 @@ func channelQuery(topic, channel string) url.Values {
 
 func randomID() string {
 	var id [16]byte
-	if _, err := rand.Read(id[:]); err != nil {
-		panic(err) // as rand.Read itself does from Go 1.24
-	}
+	rand.Read(id[:]) // never returns an error
 	return hex.EncodeToString(id[:])
 }
 

@@ -90,8 +90,8 @@ func dial(ctx context.Context, address string, timeout time.Duration) (net.Conn,
 // isAbsent reports whether a network error shows that nothing runs at the address. The name of a
 // container goes away with it.
 func isAbsent(err error) bool {
-	var dns *net.DNSError
-	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, wsaeconnrefused) || errors.As(err, &dns) && dns.IsNotFound
+	dns, isDNS := errors.AsType[*net.DNSError](err)
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, wsaeconnrefused) || isDNS && dns.IsNotFound
 }
 
 // exchange sends a request and reads its response. It fails with errSilent once nothing has been

@@ -21,7 +21,8 @@ import (
 // exported lists functions as "Name" and methods as "Type.Name", from the source.
 func exported() (names []string) {
 	for _, path := range slices.Concat(must(filepath.Glob("*.go")), must(filepath.Glob("*/*.go"))) {
-		if strings.HasSuffix(path, "_test.go") {
+		// A Broker starts processes, and tsqotel is another module. interop/libraries tests both.
+		if strings.HasSuffix(path, "_test.go") || path == "tsqtest/broker.go" || filepath.Dir(path) == "tsqotel" {
 			continue
 		}
 		for _, declaration := range must(parser.ParseFile(token.NewFileSet(), path, nil, 0)).Decls {
@@ -103,7 +104,8 @@ func optionsIn(kind reflect.Type) reflect.Type {
 	if kind.Kind() != reflect.Struct || !strings.HasPrefix(kind.PkgPath(), "tsq.") {
 		return nil
 	}
-	if _, hasMethods := entryPoints[nameOf(kind)]; hasMethods {
+	// A Child has the options that hold it, so the walk would never end.
+	if _, hasMethods := entryPoints[nameOf(kind)]; hasMethods || nameOf(kind) == "Child" {
 		return nil
 	}
 	return kind
@@ -202,7 +204,8 @@ func isTiny(value any) bool { return value.(time.Duration) > 0 && value.(time.Du
 // isPassive reports whether a method only serves an interface or reads, and so has nothing to refuse.
 func isPassive(name string) bool {
 	owner, _, _ := strings.Cut(name, ".")
-	return slices.Contains([]string{"Error", "ResultError", "Headers", "Message", "Settings", "Stopping", "IsLastAttempt"}, owner) ||
+	return slices.Contains([]string{"Error", "ResultError", "Headers", "Message", "Settings", "Stopping", "IsLastAttempt", "BatchErrors"}, owner) ||
+		slices.Contains([]string{"Consumer.Connected", "Consumer.Pause", "Consumer.Resume"}, name) ||
 		name == "UpdateProgress" || // outside a worker; see TestProgressIsCheckedThrottledAndRepeated
 
 		name == "Client.Close" || name == "Server.Jobs"

@@ -30,15 +30,21 @@ var entryPoints = map[string]any{
 	"HoldQueue": tsq.HoldQueue, "Postpone": tsq.Postpone, "Reject": tsq.Reject, "Stopping": tsq.Stopping, "NewServer": tsqtest.NewServer,
 	"Returning": tsq.Returning[any, any], "ResultOf": tsq.ResultOf[any, any], "ResultOfTx": tsq.ResultOfTx[any, any],
 	"UpdateProgress": tsq.UpdateProgress, "IsLastAttempt": tsq.IsLastAttempt, "ResultError": &tsq.ResultError{},
+	"NewTopic": tsq.NewTopic[any], "Topic": &tsq.Topic[any]{}, "Consumer": &tsq.Consumer{}, "BatchErrors": tsq.BatchErrors{},
 	"Client": &tsq.Client{}, "Queue": &tsq.Queue[any]{}, "Server": &tsqtest.Server{},
 	"Error": &tsq.Error{}, "Headers": &tsq.Headers{}, "Settings": tsq.Settings{}, "Message": tsq.Message{},
 }
 
 // seenElsewhere has the options that change nothing in a call that succeeds at once, with their tests.
 var seenElsewhere = map[string]string{
-	"Config.Timeout":              "TestAResponseThatIsNotNsqdsIsUnavailable",
-	"Server.Advance#1":            "ExampleQueue_WorkByName",
-	"WorkOptions.ShutdownTimeout": "TestShutdownTimeoutGivesJobsBack",
+	"Config.Timeout":                 "TestAResponseThatIsNotNsqdsIsUnavailable",
+	"Config.OutboxTable":             "TestAnEventInATransactionIsNoJob",
+	"ConsumeOptions.ShutdownTimeout": "TestShutdownTimeoutEndsABatch",
+	"BatchOptions.ShutdownTimeout":   "TestShutdownTimeoutEndsABatch",
+	"BatchOptions.Wait":              "TestStoppingStartsAnIncompleteBatch",
+	"Consumer.SetConcurrency#1":      "TestAConsumerCanBePausedAndResized",
+	"Server.Advance#1":               "ExampleQueue_WorkByName",
+	"WorkOptions.ShutdownTimeout":    "TestShutdownTimeoutGivesJobsBack",
 }
 
 type expectation int
@@ -81,13 +87,15 @@ func inputsFor(t *testing.T, place, field string, kind reflect.Type) []input {
 	case *tsq.State:
 		return []input{{}, {"dead", effect}, {"failed", message}, {"cancelled", message}}
 	case **int:
-		return []input{{}, {pointer(-1), effect}, {pointer(1 << 30), message}}
+		return []input{{}, {new(-1), effect}, {new(1 << 30), message}}
 	case **any:
-		return []input{{}, {pointer[any](2), effect}, {pointer[any](hidden{"ann"}), message}, {pointer[any](func() {}), message}}
+		return []input{{}, {new(any(2)), effect}, {new(any(hidden{"ann"})), message}, {new(any(func() {})), message}}
 	case *bool:
 		return []input{{}, {true, effect}}
 	case *[]string:
 		return []input{{}, {[]string{"other"}, effect}, {[]string{""}, message}, {[]string{"redis://other"}, message}}
+	case *[]tsq.Child:
+		return []input{{}, {[]tsq.Child{{Data: 1}}, effect}, {[]tsq.Child{{Data: func() {}}}, message}}
 	case *[]byte:
 		return []input{{}, {[]byte("other"), effect}}
 	case *any:
@@ -121,11 +129,11 @@ func inputsFor(t *testing.T, place, field string, kind reflect.Type) []input {
 		return []input{{}, {&slog.Logger{}, message}}
 	case **tls.Config:
 		return []input{{}, {&tls.Config{}, message}}
-	case **tsq.Client, **tsq.Queue[any], **http.Request:
+	case **tsq.Client, **tsq.Queue[any], **tsq.Topic[any], **tsq.Consumer, **http.Request:
 		return []input{{nil, message}, {reflect.New(kind.Elem()).Interface(), message}}
 	case **tsqtest.Server:
 		return []input{{nil, message}, {&tsqtest.Server{}, noPanic}}
-	case **tsq.Error, **tsq.ResultError, **tsq.Headers, *tsq.Message:
+	case **tsq.Error, **tsq.ResultError, **tsq.Headers, *tsq.Message, *tsq.BatchErrors, *tsq.Tracing:
 		return []input{{}}
 	}
 	switch {
@@ -183,12 +191,17 @@ var tomorrow = time.Now().Add(24 * time.Hour)
 
 func (w *world) usual(t *testing.T, kind reflect.Type) any {
 	succeed := func(context.Context, *tsq.Message) error { return nil }
+	handleEvent := func(context.Context, *tsq.Event[any]) error { return nil }
 	for _, value := range []any{
 		w.client, w.queue, w.server, &tsq.Error{}, &tsq.Headers{}, tsq.Settings{}, tsq.Message{}, "q", []byte("{}"), time.Hour, tomorrow,
 		tsq.Config{Transport: w}, &tsq.AddOptions{}, &tsq.WorkOptions{}, []tsq.NewJob[any]{{Data: 1}, {Data: 2}},
 		&tsq.QueueOptions{Schedules: map[string]tsq.Schedule{"tick": {Every: time.Hour, Data: 1}}},
 		&tsq.ResultError{}, func(*tsq.FoundJob[any]) bool { return true }, func(context.Context, *tsq.Job[any]) (any, error) { return 1, nil },
-		&tsq.ListOptions{}, tsq.Changes[any]{Data: pointer[any](3)},
+		tsq.Schedule{Every: time.Hour, Data: 1}, &tsq.ListSchedulesOptions{},
+		tsq.NewTopic[any](w.client, "q"), tsq.NewTopic[any](w.client, "q").Consumer("q", handleEvent, nil), 3, tsq.BatchErrors{},
+		[]tsq.NewEvent[any]{{Data: 1}, {Data: 2}}, &tsq.ConsumeOptions{}, &tsq.BatchOptions{},
+		handleEvent, func(context.Context, []*tsq.Event[any]) error { return nil },
+		&tsq.ListOptions{}, tsq.Changes[any]{Data: new(any(3))},
 		succeed, tsq.Handlers{"": succeed}, func(context.Context, *tsq.Job[any]) error { return nil },
 		func(ctx context.Context) error {
 			return w.queue.Work(ctx, func(context.Context, *tsq.Job[any]) error { return nil }, nil)
@@ -287,6 +300,10 @@ func (w *world) use(result reflect.Value) (err error) {
 		if err = queue.Declare(w.ctx); err == nil {
 			_, err = queue.AddTx(w.ctx, tsq.Pgx(w), 1, nil)
 		}
+	case reflect.TypeFor[*tsq.Topic[any]]():
+		_, err = result.Interface().(*tsq.Topic[any]).Publish(w.ctx, 1, nil)
+	case reflect.TypeFor[*tsq.Consumer]():
+		err = result.Interface().(*tsq.Consumer).Run(w.ctx)
 	case reflect.TypeFor[tsq.Tx]():
 		tx, _ := result.Interface().(tsq.Tx)
 		_, err = w.queue.AddTx(w.ctx, tx, 1, nil)

@@ -4,6 +4,7 @@ package tsq
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 )
@@ -16,12 +17,15 @@ const (
 )
 
 type watchFields struct {
-	Key      int    `json:"key"`
-	Topic    string `json:"topic"`
-	Channel  string `json:"channel"`
-	ID       string `json:"id"`
-	For      string `json:"for"`
-	EachNode bool   `json:"each_node,omitempty"`
+	Key     int    `json:"key"`
+	Topic   string `json:"topic"`
+	Channel string `json:"channel"`
+	ID      string `json:"id"`
+	// MessageID lets a watch that is sent again follow the same job. It needs the watcher's lock.
+	MessageID string `json:"message_id,omitempty"`
+	For       string `json:"for"`
+	Identify  bool   `json:"identify"`
+	EachNode  bool   `json:"each_node,omitempty"`
 }
 
 type watchRequest struct {
@@ -101,7 +105,8 @@ func (w *watcher) begin(fields watchFields) *watch {
 	return one
 }
 
-func (w *watcher) end(one *watch) {
+// end returns the job's message id, if nsqd has told it.
+func (w *watcher) end(one *watch) (messageID string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.watches[one.Key] != nil && w.unsent[one.Key] == nil {
@@ -110,6 +115,7 @@ func (w *watcher) end(one *watch) {
 	delete(w.watches, one.Key)
 	delete(w.unsent, one.Key)
 	w.sendNext()
+	return one.MessageID
 }
 
 // sendNext needs the lock.
@@ -172,6 +178,8 @@ func (w *watcher) receive(request watchRequest, response watchResponse) {
 			delete(w.watches, u.Key)
 		} else if one == nil {
 			w.forgotten = append(w.forgotten, u.Key) // the request that ended it has overtaken the one that began it
+		} else {
+			one.MessageID = u.Job.MessageID
 		}
 		if one != nil {
 			one.tell(u)
@@ -183,9 +191,7 @@ func (w *watcher) fail(err error) {
 	w.session, w.forgotten = &watchSession{}, nil
 	if hasCode(err, "WATCHER_NOT_FOUND") && !w.isReplacement {
 		w.isReplacement = true
-		for key, one := range w.watches {
-			w.unsent[key] = one
-		}
+		maps.Copy(w.unsent, w.watches)
 		return
 	}
 	for _, one := range w.watches {

@@ -94,11 +94,11 @@ func (q *Queue[T]) Watch(ctx context.Context, id string, visit func(*FoundJob[T]
 	if visit == nil {
 		return errors.New("tsq: the function for Watch is nil")
 	}
-	var shown [5]any
+	var shown [6]any
 	last, err := q.follow(ctx, id, "changes", func(job *jobView) bool {
 		// A watch that begins again repeats the job's state.
 		before := shown
-		shown = [5]any{job.State, job.Attempts, job.ProgressJSON, job.Stopping, job.Due}
+		shown = [6]any{job.State, job.Attempts, job.ProgressJSON, job.Stopping, job.Due, orZero(job.Children)}
 		return shown == before || visit(foundJob[T](job))
 	})
 	switch {
@@ -122,12 +122,15 @@ func waitError(ctx context.Context, id string, err error) error {
 // follow returns the last update. It watches again after each failure, for as long as nsqd shows the job as pending.
 func (q *Queue[T]) follow(ctx context.Context, id, kind string, onChange func(*jobView) bool) (update, error) {
 	var failingSince time.Time
+	fields := watchFields{Topic: q.topic, Channel: q.channel, ID: id, For: kind, Identify: true}
+	find := q.newCall("find", id)
 	for failures := 0; ; failures++ {
-		n, isAlone, err := q.locate(ctx, id)
+		n, isAlone, err := q.locate(ctx, find)
 		if err != nil {
 			return update{}, err
 		}
-		last, err := n.follow(ctx, watchFields{Topic: q.topic, Channel: q.channel, ID: id, For: kind, EachNode: isAlone}, onChange)
+		fields.EachNode = isAlone
+		last, err := n.follow(ctx, &fields, onChange)
 		if err == nil || !q.client.mayRetry(err) {
 			return last, err
 		}
@@ -136,9 +139,12 @@ func (q *Queue[T]) follow(ctx context.Context, id, kind string, onChange func(*j
 		} else if time.Since(failingSince) >= q.client.callTimeout {
 			return last, err
 		}
+		if fields.MessageID != "" { // the id may have passed to a later job
+			find.ID, find.MessageID = "", fields.MessageID
+		}
 		sleep(ctx, q.client.pause(failures))
 		// This call waits for a failover, and declares a deleted queue again.
-		found, err := q.askByID(ctx, q.newCall("find", id))
+		found, err := q.askByID(ctx, find)
 		if err != nil {
 			return last, err
 		}
@@ -149,13 +155,13 @@ func (q *Queue[T]) follow(ctx context.Context, id, kind string, onChange func(*j
 }
 
 // locate returns where to watch a job, and whether that node answers only for itself.
-func (q *Queue[T]) locate(ctx context.Context, id string) (chosen *node, isAlone bool, err error) {
+func (q *Queue[T]) locate(ctx context.Context, find jobCall) (chosen *node, isAlone bool, err error) {
 	scopes, err := q.client.scopes(ctx)
 	if err != nil {
 		return nil, false, err
 	}
 	if len(scopes) > 1 {
-		if found, err := q.askEach(ctx, scopes, q.newCall("find", id)); err != nil || found.scope != nil {
+		if found, err := q.askEach(ctx, scopes, find); err != nil || found.scope != nil {
 			return found.scope, true, err
 		}
 	}
@@ -166,10 +172,10 @@ func (q *Queue[T]) locate(ctx context.Context, id string) (chosen *node, isAlone
 	return chosen, false, err
 }
 
-// follow makes one attempt. If its error matches ErrUnavailable, the job may be watched again.
-func (n *node) follow(ctx context.Context, fields watchFields, onChange func(*jobView) bool) (update, error) {
-	one := n.watcher.begin(fields)
-	defer n.watcher.end(one)
+// follow makes one attempt, and adds the message id to fields. If its error matches ErrUnavailable, the job may be watched again.
+func (n *node) follow(ctx context.Context, fields *watchFields, onChange func(*jobView) bool) (update, error) {
+	one := n.watcher.begin(*fields)
+	defer func() { fields.MessageID = n.watcher.end(one) }()
 	for {
 		select {
 		case <-ctx.Done():

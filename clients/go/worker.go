@@ -23,6 +23,11 @@ const (
 	// backlogLinger replaces that second wait while there is a backlog, since the open request is
 	// then about to return.
 	backlogLinger = 20 * time.Millisecond
+	// gatherTime is how long the finishes of a backlog's quick jobs gather, so that they share one
+	// checkpoint. They would wait about as long for the previous sync, if the topic had syncs.
+	gatherTime = 2 * time.Millisecond
+	// maxGathered is how many finishes end that wait early.
+	maxGathered = 100
 	// maxUnconfirmed is how many responses may wait for a sync without taking a slot.
 	maxUnconfirmed = 1000
 	// maxFinishRequests is for each node. While one waits for a sync, the other can join the next sync.
@@ -49,10 +54,13 @@ type source struct {
 	isQueue        bool
 	// whileDeclared declares the channel before an address is first used, and again after a deletion.
 	whileDeclared func(attempt) attempt
-	// confirmsAtOnce is what the last declaration has shown.
-	confirmsAtOnce *atomic.Bool
+	*finishRules
 	// dataType is what every job is decoded as, or nil if that depends on its name.
 	dataType reflect.Type
+	// isBatched says that the handler only waits for a batch, which has a span of its own.
+	isBatched bool
+	// onStart may be nil. It gets the worker before its first request.
+	onStart func(*worker)
 }
 
 // A worker asks for as many messages as it has free slots, with one request at a time.
@@ -62,25 +70,30 @@ type source struct {
 //
 // If nsqd confirms at once, messages that succeed are instead finished by its next request,
 // so a busy worker needs one request per batch. If that request does not come soon, they are finished
-// together by one of their own. Each response then keeps its slots until nsqd confirms it or says
+// together by one of their own. In a backlog they may wait for a later one; see mayGather. Each response then keeps its slots until nsqd confirms it or says
 // that it is unsaved.
 type worker struct {
 	source
-	client      *Client
-	log         *slog.Logger
-	clientID    string
-	handler     Handler
-	concurrency int
-	running     context.Context // ends when the worker is to stop
-	requests    context.Context // ends when it gives up on nsqd
-	values      context.Context // for the handlers; never ends
-	inbox       chan *lease
-	changed     chan struct{}
-	runLimit    atomic.Int64 // max_run_time as a Duration, or 0 if the channel has none
+	client    *Client
+	log       *slog.Logger
+	clientID  string
+	handler   Handler
+	running   context.Context // ends when the worker is to stop
+	requests  context.Context // ends when it gives up on nsqd
+	values    context.Context // for the handlers; never ends
+	inbox     chan *lease
+	changed   chan struct{}
+	hasAnswer atomic.Bool  // whether the latest /receive has succeeded
+	runLimit  atomic.Int64 // max_run_time as a Duration, or 0 if the channel has none
+
+	lastCount int // how many messages the latest /receive brought; only for the goroutine that polls
 
 	scopeWarning, nameWarning sync.Once
 
 	mu            sync.Mutex
+	concurrency   int
+	servers       int // the goroutines that run handlers
+	isPaused      bool
 	held          map[*lease]struct{} // the leases to renew
 	runs          map[*lease]struct{} // the leases whose handlers are waited for
 	busy          int                 // the jobs that run, or whose responses are being sent
@@ -92,6 +105,7 @@ type worker struct {
 	isLingering   bool                // whether the next request is only waiting for them
 	hasBacklog    bool                // whether that batch was full
 	finished      []*lease            // the leases that the next request will finish
+	finishedAt    time.Time           // when the first of them succeeded
 	gathered      map[*node][]*lease  // the leases that the next /finish to a node will finish
 	finishing     map[*node]int       // how many of those requests are under way
 	sendsProgress map[*node]bool      // see keepSendingProgress
@@ -117,10 +131,9 @@ func (c *Client) work(ctx context.Context, from source, handler Handler, options
 		log:           c.log.With("topic", from.topic),
 		clientID:      fmt.Sprintf("%.50s-%d", host, os.Getpid()),
 		handler:       handler,
-		concurrency:   concurrency,
 		running:       ctx,
 		requests:      requests,
-		inbox:         make(chan *lease, concurrency),
+		inbox:         make(chan *lease, maxConcurrency),
 		changed:       make(chan struct{}, 1),
 		held:          map[*lease]struct{}{},
 		runs:          map[*lease]struct{}{},
@@ -128,13 +141,19 @@ func (c *Client) work(ctx context.Context, from source, handler Handler, options
 		finishing:     map[*node]int{},
 		sendsProgress: map[*node]bool{},
 	}
+	if !from.isQueue {
+		w.log = w.log.With("channel", from.channel) // with an id, that finds a dead letter
+	}
+	if c.tracing != nil && !from.isBatched {
+		w.handler = c.traced(handler)
+	}
 	w.values = context.WithValue(values, workerKey{}, w)
 	c.workers.Store(w, true)
 	defer c.workers.Delete(w)
 	w.warnOfOtherTypes()
 	defer close(w.inbox)
-	for range concurrency {
-		go w.serve()
+	if w.control(concurrency, false); from.onStart != nil {
+		from.onStart(w)
 	}
 	go w.keepRenewing()
 	defer context.AfterFunc(ctx, func() { w.shutDown(options.ShutdownTimeout, giveUp) })()
@@ -142,6 +161,17 @@ func (c *Client) work(ctx context.Context, from source, handler Handler, options
 	err := w.poll()
 	w.until(nil, func() bool { return w.busy == 0 && w.holds == 0 && len(w.finished) == 0 })
 	return err
+}
+
+// control sets the number of slots, and whether the worker takes messages.
+func (w *worker) control(concurrency int, isPaused bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.concurrency, w.isPaused = concurrency, isPaused
+	for ; w.servers < concurrency; w.servers++ {
+		go w.serve()
+	}
+	w.notify()
 }
 
 // shutDown runs beside the worker's last jobs. Its waits end early when the worker has returned.
@@ -179,18 +209,19 @@ func (w *worker) poll() error {
 			return nil
 		}
 		n = c.pick(n)
-		finished, free := w.takeFinished(n)
+		finished, free, areGathering := w.takeFinished(n)
 		if free == 0 {
 			continue
 		}
 		// Without partitions each node has its own messages, so wait only if all were empty.
 		// The outcome of a finish must be known in time to repeat it.
 		var wait time.Duration
-		if emptyPolls >= len(c.nodes)-1 && len(finished) == 0 {
+		if w.hasAnswer.Load() && emptyPolls >= len(c.nodes)-1 && len(finished) == 0 && !areGathering {
 			wait = c.interval / time.Duration(len(c.nodes))
 		}
 		sentAt := time.Now()
 		leases, err := w.receive(n, wait, free, finished)
+		w.hasAnswer.Store(err == nil)
 		if time.Since(sentAt) > c.lease/3 {
 			w.checkLate(leases)
 		}
@@ -219,7 +250,8 @@ func (w *worker) poll() error {
 
 // freeSlots needs the lock.
 func (w *worker) freeSlots() int {
-	if w.abandoned >= w.maxAbandoned() || w.holds > 0 {
+	// Even a paused worker declares its channel, with a request whose messages it gives back.
+	if w.abandoned >= w.maxAbandoned() || w.holds > 0 || w.isPaused && w.hasAnswer.Load() {
 		return 0
 	}
 	responding := w.busy - len(w.runs) - w.unsaved
@@ -231,7 +263,7 @@ func (w *worker) freeSlots() int {
 
 func (w *worker) dispatch(leases []*lease, isFull bool) {
 	w.mu.Lock()
-	if w.isStopping() {
+	if w.isStopping() || w.isPaused {
 		w.respond(leases, giveBack)
 		leases = nil
 	}

@@ -149,7 +149,7 @@ func TestJobsGoOnWhileTheirResponsesWaitForASync(t *testing.T) {
 }
 
 func TestUnsavedResponsesAreRepeatedAndTakeNoSlots(t *testing.T) {
-	s := newStage(t, nil)
+	s := newStage(t, &tsq.QueueOptions{OrderBy: "key"}) // so that each request has one finish
 	const unsaved = `{"outcome":"unavailable","unsaved":true}`
 	// Only the finishes that go with a /receive are applied before the repair.
 	s.rewrite = strings.NewReplacer(`,"results":[{"outcome":"ok"}`, `,"results":[`+unsaved)
@@ -172,4 +172,28 @@ func TestUnsavedResponsesAreRepeatedAndTakeNoSlots(t *testing.T) {
 	isRepaired.Store(true)
 	stop()
 	equal(t, []int{int(runs.Load()), s.log.count("may run again")}, []int{103, 3})
+}
+
+func TestGatheredFinishesDoNotWaitForASlowRequest(t *testing.T) {
+	s := newStage(t, nil)
+	var handled atomic.Int64
+	var blockOnce sync.Once
+	blocked, release := make(chan struct{}), make(chan struct{})
+	s.refuse = func(request string) string {
+		if strings.HasPrefix(request, "/receive") && !strings.Contains(request, `"finish"`) && handled.Load() > 0 {
+			blockOnce.Do(func() { close(blocked) })
+			<-release
+		}
+		return ""
+	}
+	s.add(500)
+	defer s.start(tsq.WorkOptions{}, func(context.Context, *tsq.Job[int]) error {
+		handled.Add(1)
+		return nil
+	})()
+	<-blocked
+	s.await(int(handled.Load()), tsq.Finished)
+	close(release)
+	s.await(500, tsq.Finished)
+	equal(t, handled.Load(), 500)
 }

@@ -15,7 +15,7 @@ back_up() (
 
 # An incomplete backup must not displace a complete one, so each gets its name only after it has succeeded.
 rm -f incomplete-node.tsqbackup incomplete.tsqbackup
-back_up /var/lib/nsqd incomplete-node.tsqbackup && mv incomplete-node.tsqbackup "nightly-$now-node.tsqbackup" || status=1
+back_up "${data_path:-/var/lib/nsqd}" incomplete-node.tsqbackup && mv incomplete-node.tsqbackup "nightly-$now-node.tsqbackup" || status=1
 back_up incomplete.tsqbackup && mv incomplete.tsqbackup "nightly-$now-cluster.tsqbackup" || status=1
 
 total=0 count=0 kinds=

@@ -72,7 +72,7 @@ async function execute(order: Order): Promise<void> {
       await Promise.all(publishers.map((publisher) => publisher.close()))
       await Promise.all(consumers.map((consumer) => consumer.close()))
       reportAll()
-      process.disconnect()
+      process.disconnect?.()
       break
   }
 }

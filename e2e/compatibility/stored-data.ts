@@ -13,8 +13,10 @@ import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
 import { readFixtures } from './archives/fixture.ts'
 import { checkChanges } from './parts/changes.ts'
 import { checkCheckpoints } from './parts/checkpoints.ts'
+import { checkChildren } from './parts/children.ts'
 import { checkConfiguration } from './parts/configuration.ts'
 import { checkConfirmations } from './parts/confirmations.ts'
+import { checkDefaultIds } from './parts/default-ids.ts'
 import { checkDeletedChannels } from './parts/deleted-channels.ts'
 import { checkDelivery } from './parts/delivery.ts'
 import { checkDiskFaults } from './parts/disk-faults.ts'
@@ -38,6 +40,7 @@ import { checkOutboxJobs } from './parts/outbox-jobs.ts'
 import { checkOutboxOptions } from './parts/outbox-options.ts'
 import { checkOutbox } from './parts/outbox.ts'
 import { checkPadding } from './parts/padding.ts'
+import { checkQueueSchedules } from './parts/queue-schedules.ts'
 import { checkResults } from './parts/results.ts'
 import { checkRemovals } from './parts/removals.ts'
 import { checkReplayState } from './parts/replay-state.ts'
@@ -162,10 +165,12 @@ async function checkSettings(folder: string) {
 const CHECKS: Record<string, (folder: string, release: string) => Promise<void> | void> = {
   log: checkLog,
   settings: checkSettings,
+  'queue-schedules': checkQueueSchedules,
   changes: checkChanges,
   checkpoints: checkCheckpoints,
   configuration: checkConfiguration,
   confirmations: checkConfirmations,
+  'default-ids': checkDefaultIds,
   'deleted-channels': checkDeletedChannels,
   delivery: checkDelivery,
   'disk-faults': checkDiskFaults,
@@ -188,6 +193,7 @@ const CHECKS: Record<string, (folder: string, release: string) => Promise<void> 
   outbox: checkOutbox,
   'outbox-jobs': checkOutboxJobs,
   'outbox-options': checkOutboxOptions,
+  children: checkChildren,
   padding: checkPadding,
   removals: checkRemovals,
   'replay-state': checkReplayState,

@@ -19,8 +19,10 @@ import { writeCluster } from './cluster.ts'
 import { writePartitions } from './partitions.ts'
 import { writeChanges } from './parts/changes.ts'
 import { writeCheckpoints } from './parts/checkpoints.ts'
+import { writeChildren } from './parts/children.ts'
 import { writeConfiguration } from './parts/configuration.ts'
 import { writeConfirmations } from './parts/confirmations.ts'
+import { writeDefaultIds } from './parts/default-ids.ts'
 import { writeDeletedChannels } from './parts/deleted-channels.ts'
 import { writeDelivery } from './parts/delivery.ts'
 import { writeDiskFaults } from './parts/disk-faults.ts'
@@ -48,6 +50,7 @@ import { writeOutboxJobs } from './parts/outbox-jobs.ts'
 import { writeOutboxOptions } from './parts/outbox-options.ts'
 import { writeOutbox } from './parts/outbox.ts'
 import { writePadding } from './parts/padding.ts'
+import { writeQueueSchedules } from './parts/queue-schedules.ts'
 import { writeResults } from './parts/results.ts'
 import { writeRemovals } from './parts/removals.ts'
 import { writeReplayState } from './parts/replay-state.ts'
@@ -298,6 +301,10 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
     async (into) => writeImpliedSettings(release, into, await natsProgram()),
   ],
   confirmations: [hasSharedNames, (into) => writeConfirmations(release, into)],
+  children: [
+    existsSync(path.join(release, 'packages/broker/src/log/parents.ts')),
+    (into) => writeChildren(release, into),
+  ],
   'fallback-ids': [hasSharedNames, (into) => writeFallbackIds(release, into)],
   'schedule-ids': [hasSharedNames, (into) => writeScheduleIds(release, into)],
   'shared-names': [hasSharedNames, (into) => writeSharedNames(release, into)],
@@ -311,9 +318,17 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
     hasSharedNames,
     async (into) => writeReplicatedConfirmations(release, into, await natsProgram()),
   ],
+  'queue-schedules': [
+    existsSync(path.join(release, 'packages/broker/src/schedules')),
+    (into) => writeQueueSchedules(release, into),
+  ],
   changes: [
     existsSync(path.join(release, 'packages/broker/src/dedupe/change-records.ts')),
     (into) => writeChanges(release, into),
+  ],
+  'default-ids': [
+    existsSync(path.join(release, 'packages/protocol/src/batch-id.ts')),
+    (into) => writeDefaultIds(release, into),
   ],
   results: [
     existsSync(path.join(release, 'packages/broker/src/topic/stopping.ts')),

@@ -31,7 +31,7 @@ export class Connection {
     this.#frames = frames
     this.#socket = connect(port, '127.0.0.1')
     this.#socket.setNoDelay(true)
-    this.#socket.on('data', (bytes) => this.#read(bytes))
+    this.#socket.on('data', (bytes: Buffer) => this.#read(bytes))
     this.#socket.on('error', () => {})
     this.closed = new Promise((resolve) => {
       this.#socket.on('close', () => resolve())

@@ -30,4 +30,19 @@ test('the handler of "Safe retries" credits each payment once', { skip }, async 
   runInNewContext(/^```mjs\n(.*?)^```/ms.exec(guide)![1]!, { payments, db })
   await until('all are finished', () => completed === ids.length)
   assert.deepEqual(await postgres.query('SELECT cents FROM accounts'), [{ cents: 200 }])
+
+  // A payment to an unknown account must fail without a record, so that a retry can credit it.
+  const errors: unknown[] = []
+  payments.on('failed', (error) => errors.push(error))
+  const early = { payment: 'c', account: 'bob', cents: 300 }
+  const { id } = await payments.add(early, { attempts: 1 })
+  await until('the job has ended', () => errors.length > 0 || completed > ids.length)
+  assert.match(String(errors[0]), /foreign key/)
+  await until('the job is dead', async () => (await payments.find(id))?.state === 'dead')
+  await db.query("INSERT INTO accounts VALUES ('bob', 0)")
+  await payments.retry(id)
+  await until('the retry has finished', () => completed > ids.length)
+  assert.deepEqual(await postgres.query("SELECT cents FROM accounts WHERE name = 'bob'"), [
+    { cents: 300 },
+  ])
 })

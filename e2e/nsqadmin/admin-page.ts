@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import path from 'node:path'
 
+import { until } from '@tsq/testing'
 import type { Locator, Page } from 'playwright-core'
 
 import { axeViolations } from './browser.ts'
@@ -21,7 +22,8 @@ export class AdminPage {
   /** No test compares screenshots, so they are taken only if TSQ_SCREENSHOTS names a folder. */
   async shoot(name: string): Promise<void> {
     const folder = process.env['TSQ_SCREENSHOTS']
-    if (folder) await this.#page.screenshot({ path: path.join(folder, `${name}.png`) })
+    if (folder)
+      await this.#page.screenshot({ path: path.join(folder, `${name}.png`), fullPage: true })
   }
 
   /** Checks the current page at phone and desktop sizes, in dark and light mode. */
@@ -44,6 +46,20 @@ export class AdminPage {
     await this.#page.locator('h1').waitFor()
   }
 
+  /** Waits until nsqadmin has sampled the queue, and opens its page. */
+  async openQueue(name: string, rest = ''): Promise<void> {
+    await until(`${name} is a queue`, async () => {
+      const response = await fetch(`http://${this.#address}/api/summary/queues`)
+      return (await response.text()).includes(`"topic":"${name}"`)
+    })
+    await this.open(`/topics/${name}/workers${rest}`)
+  }
+
+  async search(text: string): Promise<void> {
+    await this.#page.getByRole('searchbox').fill(text)
+    await this.#page.getByRole('searchbox').press('Enter')
+  }
+
   button(name: string): Locator {
     return this.#page.getByRole('button', { name, exact: true })
   }
@@ -52,13 +68,12 @@ export class AdminPage {
     return this.#page.getByRole('dialog')
   }
 
-  /** Presses the button of the dialog, waits for `nodes` results or more, and closes it. */
-  async confirm(verb: string, nodes: number): Promise<void> {
+  /** Presses the button of the dialog, expects the change to be done, and closes it. */
+  async confirm(verb: string): Promise<void> {
     const dialog = this.dialog()
     await dialog.getByRole('button', { name: verb, exact: true }).click()
-    await dialog.getByText('Done: ').waitFor()
-    assert.ok((await dialog.getByRole('listitem').count()) >= nodes)
-    assert.equal(await dialog.getByText('failed', { exact: true }).count(), 0)
+    await dialog.getByRole('button', { name: 'Close' }).waitFor()
+    assert.equal(await dialog.locator('[data-status=done]').count(), 1, await dialog.innerText())
     await dialog.getByRole('button', { name: 'Close' }).click()
     await dialog.waitFor({ state: 'detached' })
   }

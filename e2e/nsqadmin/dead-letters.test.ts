@@ -66,7 +66,7 @@ describe('dead letters in a browser', () => {
     await page.getByLabel('New value of order_by').fill('json:/customer')
     await page.getByLabel('New value of max_attempts').fill('2')
     await view.button('Save 2 changes').click()
-    await page.getByText('Saved.').waitFor()
+    await page.getByText('Saved order_by').waitFor()
     for (const [i, order] of ORDERS.entries()) {
       await cluster.nsqds[i % 2]!.postOk('/pub?topic=orders&key=k1', order)
     }
@@ -108,7 +108,7 @@ describe('dead letters in a browser', () => {
   it('are returned with one click, and delivered', async () => {
     isRepaired = true
     await letter('"order":2').getByRole('button', { name: 'Return' }).click()
-    await page.getByText('Returned 1.').waitFor()
+    await page.getByText('Returned 1 dead letter of').waitFor()
     await until('it is delivered', () => delivered.length === 1)
     assert.deepEqual(delivered, [ORDERS[2]])
     await page.getByText('3 dead letters').waitFor()
@@ -126,7 +126,7 @@ describe('dead letters in a browser', () => {
     await letter('"order":1').getByText('requeued').click()
     await letter('"order":1').getByRole('button', { name: 'Drop' }).click()
     await view.inspect('drop-dialog')
-    await view.confirm('Drop', 1)
+    await view.confirm('Drop')
     await page.getByText('1 dead letter', { exact: true }).waitFor()
     await view.button('Return all 1').click()
     await until('the other one is delivered', () => delivered.length === 2)
@@ -141,7 +141,7 @@ describe('dead letters in a browser', () => {
     await view.open('/topics/orders/billing?view=dead')
     await view.button('Drop all 1').click()
     await page.getByLabel('Type billing to confirm').fill('billing')
-    await view.confirm('Drop all', 1)
+    await view.confirm('Drop all')
     await page.getByText('No dead letters.').waitFor()
     assert.equal(delivered.length, 2)
   })

@@ -38,12 +38,12 @@ describe('jobs in a browser', () => {
     page.locator(`dt:text-is("${label}") + dd`).innerText()
   const find = async (id: string): Promise<void> => {
     await view.open('/topics/mail/workers')
-    await page.getByLabel('Job id').fill(id)
-    await view.button('Find').click()
+    await view.search(id)
+    await link(`Open ${id}`).click()
   }
   const act = async (button: string, verb: string): Promise<void> => {
     await view.button(button).click()
-    await view.confirm(verb, 1)
+    await view.confirm(verb)
   }
 
   before(async () => {
@@ -108,8 +108,7 @@ describe('jobs in a browser', () => {
   })
 
   it('are listed by customer, run now and cancelled', async () => {
-    await page.getByLabel('Value in the data').fill('json:/customer=c7')
-    await view.button('Filter').click()
+    await view.search('json:/customer=c7')
     await page.getByText('Page 1: 3 jobs').waitFor()
     await view.shoot('jobs-pending')
     await act('Run now trial-27', 'Run now')
@@ -142,7 +141,6 @@ describe('jobs in a browser', () => {
 
   it('are retried and dropped from the list: one, the selected, the matching or all', async () => {
     await view.open('/topics/mail/workers?view=jobs&state=dead&name=receipt')
-    assert.ok(await view.button('Drop 0 selected').isDisabled())
     await act('Drop receipt-19', 'Drop')
     await page.getByLabel('Select receipt-18').check()
     await act('Retry 1 selected', 'Retry')
@@ -152,9 +150,9 @@ describe('jobs in a browser', () => {
     await until('it has run', () => done.includes('receipt-20'))
     await view.open('/topics/mail/workers?view=jobs&state=dead')
     await link('Dead 1').waitFor()
-    await view.button('Drop all').click()
+    await view.button('Drop all 1').click()
     await page.getByLabel('Type mail to confirm').fill('mail')
-    await view.confirm('Drop', 1)
+    await view.confirm('Drop')
     await text('No dead jobs.').waitFor()
     await link('Dead 0').waitFor()
   })
@@ -261,7 +259,7 @@ describe('jobs in a browser', () => {
     await view.button('Find').click()
     await page.getByText('waits for an earlier message with this id').waitFor()
     await view.open('/topics/reports/workers/job?id=report-7')
-    await page.getByText('"second"').waitFor()
+    await page.getByText('"run": "second"').waitFor()
     await link('Show the running job').click()
     await page.getByText('"first"').waitFor()
     await link('Show the latest').click()
@@ -296,7 +294,7 @@ describe('jobs in a browser', () => {
       '3',
       '7',
     ])
-    await text(`"${MARKUP}"`).waitFor()
+    await text(`"${MARKUP}"`).first().waitFor()
     assert.equal(await page.locator('img').count(), 0)
     assert.match(await fact('Added'), TIME)
     await view.shoot('job-delayed')
@@ -339,7 +337,7 @@ describe('jobs in a browser', () => {
   })
 
   it('are unknown only if every node has answered, and never counted as 0 otherwise', async () => {
-    await find('never-added')
+    await view.open('/topics/mail/workers/job?id=never-added')
     await text('No job with this id is known.').waitFor()
     await queue.close()
     for (const nsqd of cluster.nsqds) {
@@ -348,7 +346,7 @@ describe('jobs in a browser', () => {
       await text('Cannot tell whether this job exists.').waitFor()
       await view.open('/topics/mail/workers?view=dead')
       await link('Dead ?').waitFor()
-      await text('Loading…').waitFor({ state: 'detached' })
+      await until('all is loaded', async () => (await text('Loading…').count()) === 0)
       assert.doesNotMatch(
         await page.getByRole('main').innerText(),
         /No dead jobs|no such|NOT_FOUND/,

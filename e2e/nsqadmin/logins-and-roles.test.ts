@@ -33,7 +33,7 @@ describe('nsqadmin logins and roles', () => {
   const buttonsOfTopic = async (): Promise<string[]> => {
     await page.getByRole('heading', { name: 'orders', level: 1 }).waitFor()
     await page.getByRole('table').first().waitFor()
-    const names = ['Pause Topic', 'Empty Queue', 'Delete Topic', '✘']
+    const names = ['Pause Topic', 'Empty Topic', 'Delete Topic', '✘']
     const found: string[] = []
     for (const name of names) {
       const count = await page.locator('button', { hasText: name }).count()
@@ -68,15 +68,15 @@ describe('nsqadmin logins and roles', () => {
     await page.getByLabel('Password').waitFor()
     assert.deepEqual(await axeViolations(page), [])
     await logIn('a-viewer', 'wrong')
-    await page.getByRole('alert').waitFor()
+    await page.getByRole('alert').getByText('The user or the password is wrong').waitFor()
     assert.equal(await page.getByText('orders').count(), 0)
   })
 
   it('shows each role what it may do, below the base path', async () => {
     const expected = {
       viewer: [],
-      operator: ['Pause Topic', 'Empty Queue'],
-      admin: ['Pause Topic', 'Empty Queue', 'Delete Topic', '✘'],
+      operator: ['Pause Topic', 'Empty Topic'],
+      admin: ['Pause Topic', 'Empty Topic', 'Delete Topic', '✘'],
     }
     for (const [role, buttons] of Object.entries(expected)) {
       await logIn(`a-${role}`, PASSWORD)
@@ -98,10 +98,38 @@ describe('nsqadmin logins and roles', () => {
     await logIn('a-admin', PASSWORD)
     await button('Pause Topic').click()
     await page.getByRole('dialog').getByRole('button', { name: 'Pause' }).click()
-    await page.getByText('Done: 1 of 1').waitFor()
+    await page.getByText('Paused topic orders.').waitFor()
     await button('Close').click()
     await page.getByRole('link', { name: 'Audit log' }).click()
     await page.getByRole('row', { name: /a-admin .* pause_topic/ }).waitFor()
+  })
+
+  it('says that a logout has failed', async () => {
+    await page.route('**/api/logout', (route) => route.abort(), { times: 1 })
+    await button('Log out').click()
+    await page.getByRole('heading', { name: 'You are still logged in' }).waitFor()
+    await button('Close').click()
+  })
+
+  it('shows the next user nothing that an expired login has loaded', async () => {
+    await page.goto(`http://${cluster.admin.httpAddress}${BASE_PATH}/audit`)
+    await page.getByText('pause_topic').waitFor()
+    await page.context().clearCookies()
+    await logIn('a-viewer', PASSWORD)
+    await page.getByRole('alert').waitFor()
+    assert.doesNotMatch(await page.getByRole('main').innerText(), /pause_topic/)
+  })
+
+  it("follows the user in a proxy's header, and shows the next one nothing of the last", async () => {
+    const flags = [`--lookupd-http-address=${cluster.lookupd.httpAddress}`, '--admin-user=ann']
+    await using admin = await startDaemon('nsqadmin', { flags })
+    await cluster.nsqds[0].postOk('/pub?topic=letters', 'private words')
+    await using proxied = await browser.newPage({ extraHTTPHeaders: { 'X-Forwarded-User': 'ann' } })
+    await proxied.goto(`http://${admin.httpAddress}/topics/letters?view=messages`)
+    await proxied.getByText('private words').waitFor()
+    await proxied.setExtraHTTPHeaders({ 'X-Forwarded-User': 'vic' })
+    await proxied.getByText('vic', { exact: true }).waitFor()
+    assert.doesNotMatch(await proxied.content(), /private words|Delete Topic/)
   })
 
   it('offers no actions in read-only mode', async () => {

@@ -67,7 +67,7 @@ describe('publishing and cancelling in a browser', () => {
     await view.button('Keep it').click()
     await cancel.click()
     await view.shoot('cancel')
-    await view.confirm('Cancel message', 1)
+    await view.confirm('Cancel message')
     await page.getByText('No such message.').waitFor()
     await view.open('/topics/orders/audit?view=messages&state=deferred')
     await page.getByText('No such message.').waitFor()

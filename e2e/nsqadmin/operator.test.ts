@@ -134,7 +134,7 @@ describe('an operator in a browser', () => {
     await page.getByText('Invalid topic name.').waitFor()
     await page.getByLabel('Topic Name').fill('brand-new')
     await view.button('Create').click()
-    await page.getByText('brand-new was created.').waitFor()
+    await page.getByText('Created topic brand-new.').waitFor()
     await page.getByText('A new topic appears on an nsqd with its first message.').waitFor()
     assert.equal(await page.getByText(/inactive/i).count(), 0)
   })

@@ -56,7 +56,7 @@ test(
     ] as const) {
       await view.open(`/topics/mail/workers/job?id=${id}`)
       await view.button(`${action} ${id}`).click()
-      await view.confirm(verb, 1)
+      await view.confirm(verb)
     }
     await expectCounts(58, 17, 6)
 

@@ -29,7 +29,7 @@ describe('schedules in a browser', () => {
 
     await view.open('/schedules')
     await view.button('New Schedule').click()
-    await page.getByLabel('Name').fill('leap')
+    await page.getByLabel('Name', { exact: true }).fill('leap')
     await page.getByLabel('Topic').fill('reports')
     await page.getByLabel('Cron pattern or interval').fill('0 4 29 2 *')
     await page.getByLabel('Time zone').fill('Europe/Berlin')
@@ -44,7 +44,7 @@ describe('schedules in a browser', () => {
     await row.getByRole('cell', { name: '1', exact: true }).waitFor()
 
     await view.button('New Schedule').click()
-    for (const label of ['Name', 'Topic', 'Body']) await page.getByLabel(label).fill('leap')
+    for (const label of [/^Name/, /^Topic/, /^Body/]) await page.getByLabel(label).fill('leap')
     await page.getByLabel('Cron pattern or interval').fill('1h')
     await view.button('Save').click()
     await page.getByText(/there is a schedule leap already/).waitFor()

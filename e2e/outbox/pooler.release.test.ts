@@ -52,7 +52,7 @@ test(
   },
 )
 
-test('one relay stays active, and is replaced when it dies or freezes', { skip }, async () => {
+test('one relay stays active, and is replaced when it dies', { skip }, async () => {
   await using pooler = await TestPooler.start(postgres!, 4)
   await using nsqd = await NsqdProcess.start()
   await command(pooler.url, 'jobs', 'create')
@@ -69,17 +69,37 @@ test('one relay stays active, and is replaced when it dies or freezes', { skip }
   assert.doesNotMatch(second.output, /relaying/)
   assert.match((await command(pooler.url, 'jobs', 'status')).out, /relay +active/)
 
-  first.signal('SIGSTOP')
+  await first.end('SIGKILL')
+  await until('the second is active', async () => (await metric(second, 'outbox_active')) === 1)
+})
+
+test('a frozen relay is replaced, and stands by when it resumes', { skip }, async () => {
+  await using pooler = await TestPooler.start(postgres!, 4)
+  await using nsqd = await NsqdProcess.start()
+  await command(pooler.url, 'frozen', 'create')
+  await using first = await startRelay(pooler.url, nsqd, '--table=frozen')
+  await until('the first is active', async () => (await metric(first, 'outbox_active')) === 1)
+  // Frozen between two transactions, it would have no lock to lose, and might rightly take it back.
+  await using app = await connect(postgres!.url)
+  await until('it is frozen with the lock', async () => {
+    first.signal('SIGSTOP')
+    // A commit that it has already sent still takes effect.
+    await sleep(500)
+    const locks = "SELECT FROM pg_locks WHERE locktype = 'advisory' AND objid = 'frozen'::regclass"
+    if ((await app.query(locks)).rowCount === 1) return true
+    first.signal('SIGCONT')
+    return false
+  })
+  await using second = await startRelay(pooler.url, nsqd, '--table=frozen')
   await until('the second is active', async () => (await metric(second, 'outbox_active')) === 1)
   first.signal('SIGCONT')
-  // A relay that was frozen between two transactions may get the lock back between two of the other's.
-  let [active, standby] = [second, first]
-  await until('one of them stands by', async () => {
-    if ((await metric(second, 'outbox_active')) === 0) [active, standby] = [first, second]
-    return (await metric(standby, 'outbox_active')) === 0
-  })
-  await active.end('SIGKILL')
-  await until('the other is active', async () => (await metric(standby, 'outbox_active')) === 1)
+  await until('the first stands by', async () => (await metric(first, 'outbox_active')) === 0)
+  await app.query("INSERT INTO frozen (topic, body) VALUES ('t', 'x')")
+  await emptied(app, 'frozen')
+  const states = [await metric(first, 'outbox_active'), await metric(second, 'outbox_active')]
+  assert.deepEqual([states, (await nsqd.topic('t'))?.depth], [[0, 1], 1])
+  await second.end('SIGKILL')
+  await until('the first is active again', async () => (await metric(first, 'outbox_active')) === 1)
 })
 
 test(

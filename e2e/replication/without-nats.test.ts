@@ -19,14 +19,13 @@ const ALWAYS_LOADED = [
 
 /** An nsqd in which modules with a matching URL cannot be resolved, as if they were not installed. */
 function startWithout(missing: RegExp, dataPath: string, ...flags: string[]): DaemonProcess {
-  const resolve = `export async function resolve(name, context, next) {
-    const found = await next(name, context)
+  const resolve = `(name, context, next) => {
+    const found = next(name, context)
     if (!${missing}.test(found.url)) return found
     throw Object.assign(new Error('cannot find ' + name), { code: 'ERR_MODULE_NOT_FOUND' })
   }`
-  const hooks = asModule(resolve)
   const register = asModule(
-    `import { register } from 'node:module'; register(${JSON.stringify(hooks)})`,
+    `import { registerHooks } from 'node:module'; registerHooks({ resolve: ${resolve} })`,
   )
   const listen = ['--tcp-address=127.0.0.1:0', '--http-address=127.0.0.1:0']
   const command = [process.execPath, '--import', register, NSQD, `--data-path=${dataPath}`]

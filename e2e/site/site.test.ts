@@ -77,6 +77,30 @@ describe("the manual's site", { skip: browserMissing() }, () => {
       await page.locator('#the-disk-is-full').waitFor()
     }))
 
+  test('every page of the manual is on the site', () => {
+    const docs = path.resolve(import.meta.dirname, '../../../docs')
+    const missing = readdirSync(docs, { recursive: true, encoding: 'utf8' })
+      .filter((file) => file.endsWith('.md'))
+      .map((file) => file.replace(/README\.md$/, 'index.md').replace(/\.md$/, '.html'))
+      .filter((file) => !existsSync(path.join(OUTPUT, 'docs', file)))
+    assert.deepEqual(missing, [])
+  })
+
+  test('the reference, the companions and the design pages have their own sidebars', () =>
+    browse(VIEWS[0]!, async (page) => {
+      for (const [address, part, title] of [
+        ['docs/reference/', 'Operations', 'Disks'],
+        ['docs/guides/companions/', 'Messages', 'Tailing and relaying'],
+        ['docs/dev/', 'The broker', 'How delivery works'],
+      ] as const) {
+        await open(page, address)
+        const sidebar = page.locator('.VPSidebar')
+        await sidebar.getByRole('heading', { name: part, exact: true }).click()
+        await sidebar.getByRole('link', { name: title, exact: true }).click()
+        await page.getByRole('heading', { level: 1, name: title }).waitFor()
+      }
+    }))
+
   test('braces and placeholders stay text', () =>
     browse(VIEWS[0]!, async (page) => {
       await open(page, 'docs/reference/cli/tsq-schedule.html')
@@ -105,7 +129,7 @@ describe("the manual's site", { skip: browserMissing() }, () => {
           await capture(page, 'home', view)
           if (view.screen === 'phone') await page.getByRole('button', { name: 'Menu' }).click()
           const sidebar = page.locator('.VPSidebar')
-          await sidebar.getByRole('heading', { name: 'Operate a cluster' }).click()
+          await sidebar.getByRole('heading', { name: 'Operate', exact: true }).click()
           await capture(page, 'sidebar', view)
           await sidebar.getByRole('link', { name: 'Troubleshooting' }).click()
           await page.getByRole('heading', { level: 1, name: 'Troubleshooting' }).waitFor()
@@ -185,6 +209,8 @@ async function assertDrawn(t: TestContext, diagram: Locator, name: string): Prom
   assert.deepEqual(await failure.allInnerTexts(), [], name)
   const { width, height } = (await drawing.boundingBox())!
   assert.ok(width > 50 && height > 50, `${name} measures ${width} by ${height}`)
+  const fullWidth = Number((await drawing.getAttribute('viewBox'))!.split(' ')[2])
+  assert.ok(width > 0.6 * fullWidth, `${name} has shrunk from ${fullWidth} to ${width} px`)
   assert.ok((await drawing.locator('text, .nodeLabel').count()) > 1, `${name} has no labels`)
   const room = (await diagram.boundingBox())!.width
   if (width > room + 1) t.diagnostic(`${name} scrolls sideways: ${Math.round(width)} px in ${room}`)

@@ -62,6 +62,20 @@ void suite('to_nsq', () => {
     assert.equal(await second.topic('once'), undefined)
   })
 
+  test(
+    'input that is marked as UTF-16 needs --binary',
+    { skip: 'TSQ_E2E_NSQD' in process.env },
+    async () => {
+      const args = ['--topic=utf16', `--nsqd-tcp-address=${nsqd.tcpAddress}`]
+      const input = Buffer.from('\ufeffa', 'utf16le')
+      const { code, stderr } = await runTool('to_nsq', args, input)
+      assert.equal(code, 1)
+      assert.match(stderr, /UTF-16.*save it as UTF-8, or add --binary/)
+      assert.equal((await runTool('to_nsq', [...args, '--binary'], input)).code, 0)
+      assert.equal((await nsqd.topic('utf16'))?.message_count, 1)
+    },
+  )
+
   test('any byte can be the delimiter', async () => {
     const output = await through('tabs', 'a b\tc\nd\te', ['--delimiter=\t'])
     assert.equal(output.toString(), 'a b\nc\nd\ne\n')

@@ -35,9 +35,12 @@ async function sendEvents(id, response) {
   response.writeHead(200, { 'Content-Type': 'text/event-stream', 'Cache-Control': 'no-store' })
   const send = (event) => response.write(`data: ${JSON.stringify(event)}\n\n`)
   try {
-    for await (const { state, progress, stopping, result } of orderExports.watch(id, { signal })) {
+    for await (const { state, attempts, progress, stopping, result } of orderExports.watch(id, {
+      signal,
+    })) {
       // A slow browser skips to the latest change.
-      if (!send({ state, progress, stopping, result })) await once(response, 'drain', { signal })
+      if (!send({ state, attempts, progress, stopping, result }))
+        await once(response, 'drain', { signal })
     }
   } catch (error) {
     if (error.name === 'AbortError') console.log(`stopped watching export ${id}`)

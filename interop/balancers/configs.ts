@@ -67,7 +67,7 @@ export function nginxConfig(
   nodes: readonly BalancedNode[],
   tls?: TlsFiles,
 ): string {
-  const [, printed] = /```nginx\n(.*?)```/s.exec(read('docs/guides/run/discovery.md'))!
+  const [, printed] = /```nginx\n(.*?)```/s.exec(read('docs/reference/http-consumers.md'))!
   const targets = nodes.map((node) => (tls ? node.httpsAddress! : node.httpAddress))
   const addressed = printed!
     .replace('listen 4152', `listen ${address}`)

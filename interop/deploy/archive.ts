@@ -1,25 +1,23 @@
 // Builds tsq's archive with the manual's command.
 
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, mkdirSync } from 'node:fs'
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-import { buildNatsServer } from '../build.ts'
-import { interopFolder, repositoryFolder } from '../folders.ts'
+import { TempFolder } from '@tsq/testing'
 
-/** Writes the archive, with nats-server, into `folder`. Returns its path. */
+import { repositoryFolder } from '../folders.ts'
+
+/**
+ * Writes the archive into `folder`, and returns its path. Tests do not use nodejs.org, so it gets the Node that runs
+ * the test, with a stand-in for the licence file that an installed Node may lack.
+ */
 export async function buildArchive(folder: string): Promise<string> {
-  // As NATS's download, which has the licence beside the program.
-  const download = join(folder, 'nats-download')
-  mkdirSync(download, { recursive: true })
-  copyFileSync(await buildNatsServer(), join(download, 'nats-server'))
-  const where = ['list', '-m', '-f', '{{.Dir}}', 'github.com/nats-io/nats-server/v2']
-  const source = execFileSync('go', where, {
-    cwd: join(interopFolder, 'nats-server'),
-    encoding: 'utf8',
-  })
-  copyFileSync(join(source.trim(), 'LICENSE'), join(download, 'LICENSE'))
+  using download = new TempFolder('node')
+  mkdirSync(download.at('bin'))
+  copyFileSync(process.execPath, download.at('bin/node'))
+  writeFileSync(download.at('LICENSE'), 'Node.js is licensed as its own download says.\n')
   const script = join(repositoryFolder, 'scripts/dist/release/archive/main.js')
-  const flags = [`--nats-server=${download}/nats-server`, `--output=${folder}`]
+  const flags = [`--output=${folder}`, `--node=${download.at('bin/node')}`]
   return execFileSync(process.execPath, [script, ...flags], { encoding: 'utf8' }).trim()
 }

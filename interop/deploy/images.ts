@@ -89,12 +89,12 @@ function debian(): Promise<string> {
   })
 }
 
-/** Debian with conda-forge's Node 24. As in the official image, arguments that are no command go to Node. */
+/** Debian with conda-forge's Node 26. As in the official image, arguments that are no command go to Node. */
 async function nodeImage(): Promise<Image> {
   requireTools('micromamba')
   const recipe = `
     tar -xf "$2"
-    micromamba create -y -q -p "$1/opt/node" --relocate-prefix /opt/node --always-copy -c conda-forge nodejs=24
+    micromamba create -y -q -p "$1/opt/node" --relocate-prefix /opt/node --always-copy -c conda-forge nodejs=26
     rm -rf opt/node/{conda-meta,include,share} opt/node/lib/*.a
     ln -s /opt/node/bin/{node,npm,npx} usr/local/bin
     echo prefix=/usr/local >opt/node/lib/node_modules/npm/npmrc
@@ -102,7 +102,7 @@ async function nodeImage(): Promise<Image> {
     printf '%s\\n' '#!/bin/sh' 'command -v -- "$1" >/dev/null || exec node "$@"' 'exec "$@"' |
       install /dev/stdin usr/local/bin/docker-entrypoint.sh`
   const settings = ['ENTRYPOINT ["docker-entrypoint.sh"]', 'CMD ["node"]']
-  return standIn('docker.io/library/node:24-slim', settings, recipe, await debian())
+  return standIn('docker.io/library/node:26-slim', settings, recipe, await debian())
 }
 
 /** nats-server and BusyBox, which is also what gives Alpine its shell and wget. */

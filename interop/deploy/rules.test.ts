@@ -40,7 +40,10 @@ test('tsq cluster init', async () => {
   const { natsConfig, nsqdConfig } = await load<typeof Configs>('cluster/configs')
   const plan = (await load<typeof Plans>('cluster/plan')).newPlan(['a', 'b', 'c'], 1e11)
   for (const one of plan.machines)
-    checkRules(natsConfig(plan, one, []), nsqdWith(['--config=x'], {}, nsqdConfig(plan, one, '')))
+    checkRules(
+      natsConfig(plan, one, [], 'x'),
+      nsqdWith(['--config=x'], {}, nsqdConfig(plan, one, '')),
+    )
 })
 
 test('tsq up --replicated', async () => {

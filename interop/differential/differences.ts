@@ -186,7 +186,7 @@ export const differences: readonly Difference[] = [
     reason: 'the reference delivers one percent more than it is asked for',
   },
   {
-    name: 'a closed connection gives its messages back at once',
+    name: 'a message on its first attempt is redelivered as soon as its connection closes',
     reason: 'in the reference they wait for their timeout',
   },
   {

@@ -24,7 +24,7 @@ const { followGuide } = (await import(
   join(repositoryFolder, 'e2e/dist/guides/guide.js')
 )) as typeof Guide
 
-const TOOLS = '@types/node@20.19.43 getstream@8.15.0 jest@30.5.2 pg@8.23.1 zod@4.6.7'
+const TOOLS = '@types/node@26.6.13 getstream@8.15.0 jest@30.5.2 pg@8.23.1 zod@4.6.7'
 const { platform, arch } = process
 /** Their makers' packages. */
 const RUNTIMES = [

@@ -51,7 +51,7 @@ test('the lines for nsq-j in the guide for machines consume with TLS and a login
     ],
   })
   await nsqd.postOk('/pub?topic=orders', 'one')
-  const [lines = ''] = codeBlocks('docs/guides/run/connect-applications.md', 'java')
+  const [, lines = ''] = codeBlocks('docs/guides/build/other-languages.md', 'java')
   assert.match(lines, MACHINES)
   // The first machine is down.
   const addresses = `"127.0.0.1:${await findFreePort()}", "${nsqd.tcpAddress}"`

@@ -14,9 +14,9 @@ import { installRuntime } from './node-versions.ts'
 
 const COMMAND_TIMEOUT_MS = 10 * 60_000
 
-/** The first block of the README's section "Install". */
-export const INSTALL_COMMANDS: readonly string[] = /## Install[^]*?```sh\n([^]*?)\n```/
-  .exec(readFileSync(join(repositoryFolder, 'README.md'), 'utf8'))![1]!
+/** The first block of the guide to installing. The README repeats its first lines. */
+export const INSTALL_COMMANDS: readonly string[] = /```sh\n([^]*?)\n```/
+  .exec(readFileSync(join(repositoryFolder, 'docs/guides/start/install.md'), 'utf8'))![1]!
   .split('\n')
 
 interface Daemon {

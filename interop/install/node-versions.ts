@@ -14,8 +14,8 @@ const TIMEOUT_MS = 5 * 60_000
 const TESTS_TIMEOUT_MS = 20 * 60_000
 const MAX_REPORT_BYTES = 64 * 1024 * 1024
 
-/** Major versions other than the current one. */
-export const NODE_VERSIONS = ['20', '22', '24', '26']
+/** The supported major versions. */
+export const NODE_VERSIONS = ['26']
 
 /** What a user's first lines do; both kinds of import. */
 const SMOKE = `

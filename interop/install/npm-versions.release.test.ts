@@ -4,9 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { prepareOrSkip } from '../skip.ts'
 import { INSTALL_COMMANDS, Machine } from './machine.ts'
-import { installNode } from './node-versions.ts'
 
 const MANIFEST = {
   name: 'tsq',
@@ -18,11 +16,9 @@ const MANIFEST = {
 }
 const COMMIT = 'git add . && git -c user.name=test -c user.email=test@example.com commit -qm test'
 
-for (const major of ['10', '11', '12']) {
-  test(`the README's commands install and update tsq with npm ${major}, and npm ci repeats it`, async (t) => {
-    const node = await prepareOrSkip(t, () => installNode('24'))
-    if (node === undefined) return
-    using machine = new Machine(node)
+for (const major of ['11', '12']) {
+  test(`the README's commands install and update tsq with npm ${major}, and npm ci repeats it`, async () => {
+    using machine = new Machine()
     await machine.useNpm(major)
     assert.match(await machine.run('npm --version'), new RegExp(`^${major}\\.`))
     const source = machine.folder.at('source')

@@ -14,7 +14,7 @@ import { useShop } from './shop.ts'
 
 /** As npm, Node and the daemons print one. */
 const WARNING = /npm warn|Warning:|WARNING:|ERROR:/
-const TOOLS = '@arethetypeswrong/cli@0.18.5 @types/node@20.19.43 esbuild@0.28.2 typescript@5.9.3'
+const TOOLS = '@arethetypeswrong/cli@0.18.5 @types/node@26.6.13 esbuild@0.28.2 typescript@5.9.3'
 
 const tarball = (name: string): string =>
   `'${join(repositoryFolder, 'release', `${name}-${VERSION}.tgz`)}'`
@@ -37,7 +37,7 @@ for (const major of new Set([process.versions.node.split('.')[0]!, ...NODE_VERSI
 }
 
 test("the README's commands install tsq from a git URL, into a project and globally", async () => {
-  using machine = new Machine(await installNode('24'))
+  using machine = new Machine()
   await machine.useNpm('12')
   for (const command of INSTALL_COMMANDS) await machine.run(command)
   await machine.run('npm ci')

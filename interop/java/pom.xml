@@ -4,6 +4,9 @@
   <groupId>tsq</groupId>
   <artifactId>interop</artifactId>
   <version>0</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>com.sproutsocial</groupId>
@@ -11,4 +14,12 @@
       <version>1.2</version>
     </dependency>
   </dependencies>
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-dependency-plugin</artifactId>
+        <version>3.11.0</version>
+      </plugin>
+    </plugins>
+  </build>
 </project>

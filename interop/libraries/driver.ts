@@ -184,6 +184,8 @@ export class WorkerProcess implements Disposable {
  * - `hold` takes `delayMs` or `atMs`. Without either, it ends the hold.
  * - `result` takes an `id` and `waitMs`, and returns `{ result }` or `{ reason }`. `results` waits for all `ids` at once.
  * - `watch` returns all that it has seen. With `cancels`, it calls `cancelRunning` after the first.
+ * - `add` takes `children`, each with `data` and options. `children` takes an `id`, and returns jobs as from `find`.
+ * - `schedule` takes an `id`, `cron` and `data`, and `unschedule` an `id`. `listSchedules` returns the ids.
  * - `measure` makes a series of calls for bench/calls, which describes it.
  */
 export interface Calls {

@@ -34,15 +34,13 @@ const STEPS: readonly Step[] = [
   { page: 'events', prints: /^2 refund\.issued$.*^1 order\.paid\n1 refund\.issued$/ms },
   { page: 'events', shows: [stats('payments'), /^(?=.*"audit")(?=.*"billing")/] },
   { page: 'publish', shows: [stats('invoices'), /"message_count":1,/] },
-  { page: 'consume', prints: /total\W+250/, shows: [stats('invoices'), /"finish_count":1,/] },
-  { page: 'consume', given: ['invoices', '{}'], prints: /^handled$/m },
-  { page: 'headers', prints: /^c7 order-17 web$/m, shows: [stats('books'), /"finish_count":1,/] },
-  { page: 'headers', given: ['books', 'a'], shows: [stats('audits'), /"message_count":1,/] },
-  { page: 'retries', given: ['orders', '{}'], prints: /the bank is down/ },
+  { page: 'publish', prints: /total\W+250/, shows: [stats('invoices'), /"finish_count":1,/] },
+  { page: 'publish', prints: /^c7 order-17 web$/m, shows: [stats('books'), /"finish_count":1,/] },
+  { page: 'publish', given: ['books', 'a'], shows: [stats('audits'), /"message_count":1,/] },
   {
-    page: 'retries',
-    given: ['letters', 'a'.repeat(10_001)],
-    shows: [stats('letters.printer.dead'), /"message_count":1,/],
+    page: '../../reference/producers-and-consumers',
+    given: ['sales', '{"total":7}'],
+    prints: /^sum 7$/m,
   },
 ]
 const PAGES = [...new Set(STEPS.map(({ page }) => page))]
@@ -54,6 +52,8 @@ function read(page: string): string {
 /** The code in one position of each group of tabs. */
 function tabs(position: number, address: string): string[] {
   const groups = PAGES.flatMap((page) => read(page).match(/<!-- tabs -->.*?<!-- \/tabs -->/gs)!)
+    // guides.test.ts runs those about jobs.
+    .filter((group) => !group.includes('new Queue('))
   assert.equal(groups.length, STEPS.length)
   return groups.map((group) => {
     const [, code] = [...group.matchAll(/^```\w+\n(.*?)^```$/gms)][position]!
@@ -65,8 +65,7 @@ function tabs(position: number, address: string): string[] {
 const PROGRAMS: Record<string, (folder: TempFolder, address: string) => Promise<string[][]>> = {
   Node(folder, address) {
     symlinkSync(join(repositoryFolder, 'node_modules'), folder.at('node_modules'))
-    const prelude = `globalThis.bus = new (await import('tsq')).EventBus({ connection: '${address}' })
-globalThis.handle = () => console.log('handled')\n`
+    const prelude = `globalThis.bus = new (await import('tsq')).EventBus({ connection: '${address}' })\n`
     const commands = tabs(0, address).map((code, i) => {
       writeFileSync(folder.at(`${i}.mjs`), prelude + code)
       return [process.execPath, folder.at(`${i}.mjs`)]
@@ -78,8 +77,7 @@ globalThis.handle = () => console.log('handled')\n`
     const path = `PYTHONPATH=${join(repositoryFolder, 'clients/python/src')}`
     const python = await buildPythonForLibrary()
     const prelude = `from tsq import Client, Message
-client = Client("${address}")
-handle = lambda message: print("handled")\n`
+client = Client("${address}")\n`
     return tabs(1, address).map((code) => ['env', path, python, '-u', '-c', prelude + code])
   },
 
@@ -90,8 +88,7 @@ handle = lambda message: print("handled")\n`
       (code) => `func(ctx context.Context, client *tsq.Client) error {{\n${code}}; return nil },`,
     )
     const program = `package main
-import ("context"; "encoding/json"; "errors"; "fmt"; "os"; "os/signal"; "strconv"; "syscall"; "time"; tsq "${library}")
-func handle(context.Context, *tsq.Message) error { fmt.Println("handled"); return nil }
+import ("context"; "encoding/json"; "errors"; "fmt"; "os"; "strconv"; "time"; tsq "${library}")
 var steps = []func(context.Context, *tsq.Client) error{\n${steps.join('\n')}\n}
 func main() {
 	client, _ := tsq.NewClient(tsq.Config{URLs: []string{"${address}"}})
@@ -101,7 +98,7 @@ func main() {
     writeFileSync(folder.at('main.go'), program)
     writeFileSync(
       folder.at('go.mod'),
-      `module app\ngo 1.22\nrequire ${library} v0.0.0\n${replacement}\n`,
+      `module app\ngo 1.27\nrequire ${library} v0.0.0\n${replacement}\n`,
     )
     await execute('go', GO_BUILD, { cwd: folder.path, env: { ...process.env, CGO_ENABLED: '0' } })
     return steps.map((_, i) => [folder.at('app'), String(i)])
@@ -118,7 +115,7 @@ async function followIn(language: string): Promise<void> {
   using folder = new TempFolder('event-guides')
   await using nsqd = await NsqdProcess.start()
   const url = `http://${nsqd.httpAddress}`
-  for (const page of ['events', 'headers']) {
+  for (const page of ['events', 'publish']) {
     const file = folder.at('topology.toml')
     writeFileSync(file, /^```toml\n(.*?)^```$/ms.exec(read(page))![1]!)
     const target = `--nsqd-http-address=${nsqd.httpAddress}`

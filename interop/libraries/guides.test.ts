@@ -27,20 +27,19 @@ type Expected = RegExp | typeof ONLY_COMPILES
 
 /** What each of a page's examples prints in both languages. They run in this order on one nsqd. */
 const PAGES: Readonly<Record<string, readonly Expected[]>> = {
-  jobs: [/^added \S+\n$/, /^.*mail to ann@example\.com\n$/, /^charging 500\n$/],
-  'job-failures': [SILENT, ONLY_COMPILES],
-  'job-ids': [/^delayed\n[Tt]rue\n$/, /^replaced\n$/, SILENT, SILENT],
-  'past-jobs': [/^no record\n$/],
+  jobs: [/^added \S+\n$/, /^.*mail to ann@example\.com\n$/, /^charging 500\n$/, SILENT],
+  retries: [SILENT, ONLY_COMPILES, /the bank is down/],
+  'job-ids': [/^delayed\n[Tt]rue\n$/, /^replaced\n$/, SILENT, SILENT, /^no record\n$/],
   results: [/^\/reports\/7\.pdf\n$/, /^running .*3.*\nfinished/m, /^stopping\ncancelled\n$/],
-  'long-jobs': [/^downloading https:\S+\n$/, ONLY_COMPILES],
-  'queue-settings': [SILENT, SILENT],
+  children: [/text of page 1,? text of page 2/],
+  'long-jobs': [/^downloading https:\S+\n$/, ONLY_COMPILES, ONLY_COMPILES],
+  'order-and-duplicates': [SILENT],
   connecting: [SILENT, ONLY_COMPILES],
   'delays-and-schedules': [SILENT, SILENT],
   fairness: [/^password reset\nnewsletter\n$/, SILENT, SILENT],
   outbox: [ONLY_COMPILES],
   testing: [/^(?:mail to \S+\nfinished\n)?$/, /^mail to ann@example\.com\n$/],
 }
-const ORDER = /^ann {.total.: ?17}\n$/
 
 /** The names from the reader's own program. */
 const PYTHON_NAMES = `
@@ -64,6 +63,9 @@ var db *sql.DB
 
 func sendMail(ctx context.Context, job *tsq.Job[Mail]) error { fmt.Println("mail to", job.Data.To); return nil }
 func download(ctx context.Context, url string) error { fmt.Println("downloading", url); return nil }
+func loadCheckpoint(id string) int { return 0 }
+func saveCheckpoint(id string, page int) {}
+func exportPage(page int) {}
 func findOrder(id int) *Order { return nil }
 func sendReceipt(order *Order) error { return nil }
 
@@ -89,8 +91,8 @@ interface Example {
 
 const run = promisify(execFile)
 
-function examplesOf(language: string, pages: typeof PAGES, address: string): Example[] {
-  return Object.entries(pages).flatMap(([page, expected]) => {
+function examplesOf(language: string, address: string): Example[] {
+  return Object.entries(PAGES).flatMap(([page, expected]) => {
     const blocks = codeBlocks(`docs/guides/build/${page}.md`, language)
     assert.equal(blocks.length, expected.length, `the examples in ${page}.md`)
     return blocks.map((code, i) => ({
@@ -135,8 +137,9 @@ test("the guides' examples in Python do what they say", { timeout: 300_000 }, as
   const python = await buildPythonForLibrary()
   using folder = new TempFolder('guides')
   await using nsqd = await NsqdProcess.start()
-  const pages = { ...PAGES, 'python-and-go': [ONLY_COMPILES, ORDER] }
-  const examples = examplesOf('python', pages, nsqd.httpAddress)
+  const examples = examplesOf('python', nsqd.httpAddress)
+  const [withAsyncio] = codeBlocks('docs/reference/python.md', 'python')
+  examples.push({ name: 'two-queues', code: withAsyncio!, prints: ONLY_COMPILES })
   for (const { name, code } of examples) {
     // A queue without an address would reach whatever listens on the default port.
     if (/(?:Queue|Client)\(/.test(code)) assert.match(code, /url=|Client\("http/, name)
@@ -156,7 +159,7 @@ test("the guides' examples in Go do what they say", { timeout: 300_000 }, async 
   if (!(await prepareOrSkip(t, buildGoDriver))) return
   using folder = new TempFolder('guides')
   await using nsqd = await NsqdProcess.start()
-  const examples = examplesOf('go', { ...PAGES, 'python-and-go': [ORDER] }, nsqd.httpAddress)
+  const examples = examplesOf('go', nsqd.httpAddress)
 
   // The fragments share one program, because linking takes most of the time.
   let fragments = ''
@@ -170,7 +173,7 @@ test("the guides' examples in Go do what they say", { timeout: 300_000 }, async 
   const clone = join(repositoryFolder, 'clients/go')
   write(
     folder.at('go.mod'),
-    `module guides\ngo 1.22\nrequire ${module} v0.0.0\nreplace ${module} => "${clone}"\n`,
+    `module guides\ngo 1.27\nrequire ${module} v0.0.0\nreplace ${module} => "${clone}"\n`,
   )
   const env = { ...process.env, CGO_ENABLED: '0' }
   await run('go', [...GO_BUILD, '-o', 'bin/', './...'], { cwd: folder.path, env })

@@ -16,7 +16,7 @@ import { prepareOrSkip } from '../skip.ts'
 import { buildDriver, LANGUAGES, WorkerProcess } from './driver.ts'
 
 const read = (name: string): string => readFileSync(join(repositoryFolder, name), 'utf8')
-const GUIDE = read('docs/guides/build/python-and-go.md')
+const GUIDE = read('docs/guides/start/install.md')
 const SOURCES = { 'a clone': GUIDE, 'a git URL': read('docs/reference/python-and-go.md') }
 const EXAMPLES = ['worker.py', 'worker.go']
 
@@ -67,7 +67,9 @@ test('the libraries install and run their examples', { timeout: 300_000 }, async
         const example = read(`examples/http-workers/${name}`)
         writeFileSync(join(app, name), example.replace('127.0.0.1:4151', nsqd.httpAddress))
       }
-      const [python, go] = [...page.matchAll(/```sh\n(.*?)```/gs)].map(([, commands]) => commands!)
+      const [python, go] = [...page.matchAll(/```sh\n(?!npm )(.*?)```/gs)].map(
+        ([, commands]) => commands!,
+      )
       await shell(app, 'go mod init app', go!, 'go mod tidy', `go ${GO_BUILD.join(' ')}`)
       await shell(app, '. ../venv/bin/activate', 'pip uninstall -y tsq-client', python!)
       const located = await shell(app, '../venv/bin/python -c "import tsq; print(*tsq.__path__)"')

@@ -9,12 +9,16 @@ import { promisify } from 'node:util'
 import { envWithoutExtraCertificates, scriptOf } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 
-import { buildPythonForDjango, buildPythonForLibrary, installPythonVersions } from '../build.ts'
+import {
+  buildPythonForLibrary,
+  buildPythonWithOldestDjango,
+  installPythonVersions,
+} from '../build.ts'
 import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 async function pytest(t: TestContext, python: string, ...selection: string[]): Promise<void> {
-  const versions = await installPythonVersions(python)
+  const versions = await installPythonVersions()
   await using postgres = await TestPostgres.start()
   // The tests mostly wait, so several run at once.
   const args = ['-m', 'pytest', '-q', '--tb=short', '-p', 'no:cacheprovider', '-n3', ...selection]
@@ -38,12 +42,7 @@ test("the Python library's tests pass", options, async (t) => {
   if (python !== undefined) await pytest(t, python)
 })
 
-test('its backend also works with django.tasks of Django 6', options, async (t) => {
-  const python = await prepareOrSkip(t, buildPythonForDjango)
-  // Those that do not depend on the framework's version are left out.
-  const filter = 'not (web_server or mistake or macos or asgiref or query)'
-  const files = ['', '_guesses', '_limits', '_versions'].map(
-    (part) => `tests/test_django${part}.py`,
-  )
-  if (python !== undefined) await pytest(t, python, ...files, '-k', filter)
+test('its tests for Django pass with the oldest supported Django', options, async (t) => {
+  const python = await prepareOrSkip(t, buildPythonWithOldestDjango)
+  if (python !== undefined) await pytest(t, python, '-k', 'django')
 })

@@ -3,55 +3,18 @@
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
-import { NsqdProcess, TempFolder, until } from '@tsq/testing'
+import { NsqdProcess, until } from '@tsq/testing'
 import { ReplicatedCluster } from '@tsq/testing/cluster'
 
 import { buildNatsServer } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
-import {
-  buildDriver,
-  Caller,
-  type DriverConfig,
-  type Fields,
-  LANGUAGES,
-  PATIENT,
-  WorkerProcess,
-} from './driver.ts'
+import { buildDriver, type Caller, type Fields, LANGUAGES, PATIENT } from './driver.ts'
+import { FaultyProxy } from './proxy.ts'
+import { Scene } from './scene.ts'
 import { pick } from './stage.ts'
 
 const HOUR_MS = 3_600_000
 const OPTIONS = { concurrency: 3, timeout: 300_000 }
-
-/** A queue of its own that keeps results, in one language. */
-class Scene {
-  readonly #t: TestContext
-  readonly #driver: readonly string[]
-  readonly #config: DriverConfig
-
-  constructor(t: TestContext, driver: readonly string[], nodes: readonly NsqdProcess[]) {
-    const urls = nodes.map(({ httpAddress }) => `http://${httpAddress}`)
-    this.#t = t
-    this.#driver = driver
-    this.#config = { urls, topic: nodes[0]!.uniqueTopicName(), keepResults: true, attempts: 1 }
-  }
-
-  caller(config: DriverConfig = {}): Caller {
-    const caller = new Caller([...this.#driver, JSON.stringify({ ...this.#config, ...config })])
-    this.#t.after(() => caller[Symbol.dispose]())
-    return caller
-  }
-
-  worker(concurrency: number): WorkerProcess {
-    const folder = new TempFolder('results')
-    const command = [...this.#driver, JSON.stringify({ ...this.#config, concurrency })]
-    const worker = new WorkerProcess(command, folder.at('worker.log'))
-    this.#t.after(() => {
-      worker[Symbol.dispose]()
-      folder[Symbol.dispose]()
-    })
-    return worker
-  }
-}
 
 async function untilProgress(caller: Caller, id: string, progress: string): Promise<void> {
   const shows = async (): Promise<boolean> => (await caller.find(id))?.['progress'] === progress
@@ -111,6 +74,28 @@ test('results on one node, and on two without replication', OPTIONS, async (t) =
     await scene.caller({ urls }).add({ to: 'ann', ms: 300, result: 7 }, { id: 'elsewhere' })
     scene.worker(1)
     assert.deepEqual(await scene.caller().call('result', { id: 'elsewhere' }), { result: 7 })
+  }
+})
+
+test('a wait stays with its job when it must watch again', OPTIONS, async (t) => {
+  const drivers = await prepareOrSkip(t, () => Promise.all(LANGUAGES.map(buildDriver)))
+  if (drivers === undefined) return
+  await using nsqd = await NsqdProcess.start({ killsOnDispose: true })
+  for (const driver of drivers) {
+    for (const fault of [502, 'cut'] as const) {
+      using proxy = await FaultyProxy.start(`http://${nsqd.httpAddress}`)
+      const scene = new Scene(t, driver, [nsqd])
+      const caller = scene.caller()
+      await caller.add({ to: 'first' }, { id: 'a' })
+      proxy.faultFor = async (path) => {
+        if (path !== '/watch' || proxy.count(path) !== 2) return undefined
+        await caller.call('cancel', { id: 'a' })
+        await caller.add({ to: 'second' }, { id: 'a' })
+        return fault
+      }
+      const wait = scene.caller({ urls: [proxy.url] }).call('result', { id: 'a', waitMs: 20_000 })
+      assert.deepEqual(await wait, { reason: 'cancelled' })
+    }
   }
 })
 

@@ -55,7 +55,7 @@ function seconds(values: readonly number[]): string {
   return shown.map((ms) => (ms! / 1_000).toFixed(1)).join(' / ')
 }
 
-const kinds = ['ours', '0.6.0'] as const
+const kinds = ['ours', '0.7.0'] as const
 const played = new Map<MemberKind, Round[]>(kinds.map((kind) => [kind, []]))
 for (let i = 0; i < rounds; i++) {
   for (const kind of kinds) played.get(kind)!.push(await playRound(kind))

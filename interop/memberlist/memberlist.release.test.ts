@@ -81,7 +81,7 @@ function untilReceived(where: readonly string[], what: string): Promise<void> {
   return until(`${what} is heard`, () => where.includes(what), { timeoutMs: 30_000 })
 }
 
-for (const version of ['0.6.0', '0.1.5'] as const) {
+for (const version of ['0.7.0', '0.1.5'] as const) {
   void suite(`our member and memberlist ${version}`, { concurrency: false }, () => {
     for (const { what, ours, theirs, isNew = false } of SETUPS) {
       if (isNew && version === '0.1.5') continue
@@ -235,7 +235,7 @@ void test(
   async (t) => {
     const others: MemberProcess[] = []
     for (let i = 0; i < 3; i++) {
-      const other = await startTheirs(t, '0.6.0', { preset: 'lan' })
+      const other = await startTheirs(t, '0.7.0', { preset: 'lan' })
       if (other === undefined) return
       others.push(other)
     }
@@ -269,7 +269,7 @@ void test(
   },
 )
 
-for (const version of ['0.6.0', '0.1.5'] as const) {
+for (const version of ['0.7.0', '0.1.5'] as const) {
   void test(`a join reads the member list of Go's ${version} to confirm a name conflict`, async (t) => {
     const theirs = await startTheirs(t, version, {})
     if (theirs === undefined) return

@@ -2,7 +2,7 @@
 // local, and a stand-in for systemd runs its units, so that the guide's commands run as they are written.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { basename, delimiter, dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -27,20 +27,12 @@ export class GuideNode {
   readonly #units = new Map<string, string>()
   readonly #processes = new Map<string, ChildProcess>()
 
-  /**
-   * A node that runs NSQ's nsqd. It is removed when the test ends.
-   *
-   * @param localize first replaces what a guide says of several machines.
-   */
-  static async start(
-    t: TestContext,
-    lookupd: ReferenceDaemon,
-    localize = (commands: string) => commands,
-  ): Promise<GuideNode> {
+  /** A node that runs NSQ's nsqd. It is removed when the test ends. */
+  static async start(t: TestContext, lookupd: ReferenceDaemon): Promise<GuideNode> {
     const folder = new TempFolder('guide-node')
     const [nsqd, withPorts] = [await buildReference('nsqd'), await takePorts()]
     const node = new GuideNode(folder, (commands) => {
-      const addressed = localize(commands)
+      const addressed = commands
         .replaceAll('10.0.0.1:4160', lookupd.tcpAddress)
         .replaceAll('10.0.0.1:4161', lookupd.httpAddress)
         .replaceAll(/10\.0\.0\.11|0\.0\.0\.0/g, '127.0.0.1')
@@ -74,13 +66,6 @@ export class GuideNode {
   /** Of nsqd's latest process; undefined while it runs. */
   get exitCode(): number | undefined {
     return this.#processes.get('nsqd')?.exitCode ?? undefined
-  }
-
-  /** Kills every unit and empties the disks. The configuration stays. */
-  async destroy(): Promise<void> {
-    await this.#killAll()
-    rmSync(this.#folder.at('/var/lib'), { recursive: true })
-    mkdirSync(this.#folder.at('/var/lib/nsqd'), { recursive: true })
   }
 
   /** Runs commands of the guide; throws where one fails. */

@@ -1,4 +1,4 @@
-// docs/guides/migrate/move-from-nsq.md and back-to-nsq.md, done by their own commands: three nodes of NSQ 1.3.0 with a backlog
+// docs/guides/migrate/move-from-nsq.md, done by its own commands: three nodes of NSQ 1.3.0 with a backlog
 // and live traffic become ours one by one, and go back.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -152,13 +152,14 @@ void test("the guide's drains can be reached at the address that they advertise"
   }
 })
 
-/** The commands under each main heading of the two pages. */
+/** The commands under each main heading of the page. */
 function readGuide(): ReadonlyMap<string, string> {
-  const sections = ['move-from-nsq.md', 'back-to-nsq.md'].flatMap((page) =>
-    readFileSync(join(repositoryFolder, 'docs/guides/migrate', page), 'utf8')
-      .split(/^## /m)
-      .slice(1),
+  const sections = readFileSync(
+    join(repositoryFolder, 'docs/guides/migrate/move-from-nsq.md'),
+    'utf8',
   )
+    .split(/^## /m)
+    .slice(1)
   return new Map(
     sections.map((section) => {
       const blocks = Array.from(section.matchAll(/^```sh\n(.*?)^```$/gms), ([, block]) => block)

@@ -74,6 +74,12 @@ def create_nsqlookupd(tmp_path):
 
 
 @pytest.fixture
+async def event_loop():
+    """ansq's tests ask for it, and pytest-asyncio does not have it."""
+    return asyncio.get_running_loop()
+
+
+@pytest.fixture
 async def nsqd(create_nsqd):
     async with create_nsqd() as server:
         yield server

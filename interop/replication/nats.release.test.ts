@@ -214,7 +214,7 @@ test('replica streams on a NATS cluster', async (t) => {
   })
 })
 
-// The procedure for a new machine in docs/guides/run/replication.md.
+// The procedure for a new machine in docs/guides/run/administration.md.
 test('a server that returns with an empty disk restores its replicas', async (t) => {
   const program = await prepareOrSkip(t, buildNatsServer)
   if (program === undefined) return

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { type Delivery, type Source, unexplainedRepeats } from './repeats.ts'
+import { type Delivery, hasTooManyRepeats, type Source, unexplainedRepeats } from './repeats.ts'
 
 const LOGGED_MS = new Date(2026, 0, 2, 3, 4, 5).getTime()
 const QUIET: Source = { log: '', isDisconnected: false }
@@ -28,22 +28,25 @@ test('a completed handover explains no repeat', () => {
   assert.deepEqual(unexplainedRepeats(twice(), sources), ['a'])
 })
 
-for (const text of [
-  'no longer leading shard 1: another node has taken over',
-  'NATS has not acknowledged the last checkpoints of shard 1, so its next leader may deliver finished messages again',
-]) {
-  test(`"${text}" explains one repeat of that shard's earlier messages`, () => {
-    const sources = [logging(text), QUIET]
-    assert.deepEqual(unexplainedRepeats(twice(), sources), [])
-    assert.deepEqual(unexplainedRepeats([...twice(), delivery('a', 1)], sources), ['a'])
-    assert.deepEqual(unexplainedRepeats(twice({ shard: 11 }), sources), ['a'])
-    assert.deepEqual(unexplainedRepeats(twice({ storedMs: LOGGED_MS + 1 }), sources), ['a'])
-  })
-}
+test("a lost term explains one repeat of that shard's earlier messages", () => {
+  const sources = [logging('any text code=term_lost shard=1'), QUIET]
+  assert.deepEqual(unexplainedRepeats(twice(), sources), [])
+  assert.deepEqual(unexplainedRepeats([...twice(), delivery('a', 1)], sources), ['a'])
+  assert.deepEqual(unexplainedRepeats(twice({ shard: 11 }), sources), ['a'])
+  assert.deepEqual(unexplainedRepeats(twice({ storedMs: LOGGED_MS + 1 }), sources), ['a'])
+  assert.deepEqual(unexplainedRepeats(twice(), [logging('no longer leading shard 1'), QUIET]), [
+    'a',
+  ])
+})
+
+test('no log explains more repeats than a tenth of the messages', () => {
+  const once = Array.from({ length: 100 }, (_, i) => delivery(String(i), 0))
+  assert.equal(hasTooManyRepeats([...once, ...once.slice(0, 10)]), false)
+  assert.equal(hasTooManyRepeats([...once, ...once.slice(0, 11)]), true)
+})
 
 test("a slow node explains a repeat of each key's last message on the connection that it has closed", () => {
-  const text =
-    'much slower than the other nodes: leaving the shards and the consumers of partitioned topics to them'
+  const text = 'any text code=consumers_turned_away'
   const slow = logging(text, true)
   assert.deepEqual(unexplainedRepeats(twice(), [slow, QUIET]), [])
   assert.deepEqual(unexplainedRepeats([...twice(), delivery('b', 0)], [slow, QUIET]), ['a'])

@@ -1,14 +1,14 @@
 // Finds the repeated deliveries that docs/guarantees.md does not allow.
 //
 // On an overloaded machine, a cluster repeats messages although no process has ended. It does so in
-// two ways, and nsqd logs both. A repeat counts as explained only if such a line concerns that message.
+// two ways, and nsqd logs each with a code. A repeat counts as explained only if such a line concerns that message.
 
 /** The leader of a shard has ended its term without a last checkpoint in the stream. */
-const LOST_TERM =
-  /(\d{4}\/\d\d\/\d\d [\d:.]+) WARNING: .*(?:no longer leading|has not acknowledged the last checkpoints of) shard (\d+)/g
+const LOST_TERM = /(\d{4}\/\d\d\/\d\d [\d:.]+) .* code=term_lost shard=(\d+)$/gm
 /** A node disconnects its consumers, whose messages in flight are then delivered again. */
-const TURNED_AWAY =
-  /leaving the shards and the consumers of partitioned topics|turning away the clients of partitioned topics/
+const TURNED_AWAY = / code=consumers_turned_away$/m
+/** The program under test writes its own excuses, so they cover at most this share of the messages. */
+const MAX_EXPLAINED_SHARE = 0.1
 
 /** A node, and the test's only consumer on it. */
 export interface Source {
@@ -25,6 +25,12 @@ export interface Delivery {
   readonly storedMs: number
   /** The index of its source. */
   readonly source: number
+}
+
+/** Whether there are more repeats than any logs may explain. */
+export function hasTooManyRepeats(deliveries: readonly Pick<Delivery, 'id'>[]): boolean {
+  const messages = new Set(deliveries.map(({ id }) => id)).size
+  return deliveries.length - messages > messages * MAX_EXPLAINED_SHARE
 }
 
 /** Returns the ids of the messages that were delivered more often than the logs explain. */

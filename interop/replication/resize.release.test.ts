@@ -12,7 +12,7 @@ import { ReplicatedCluster } from '@tsq/testing/cluster'
 import { buildNatsServer } from '../build.ts'
 import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
-import { type Delivery, unexplainedRepeats } from './repeats.ts'
+import { type Delivery, hasTooManyRepeats, unexplainedRepeats } from './repeats.ts'
 
 const TSQ = join(repositoryFolder, 'packages', 'tsq', 'bin', 'tsq.js')
 const WAIT = { timeoutMs: 90_000, everyMs: 50 }
@@ -139,6 +139,7 @@ test('the partition count changes under load', async (t) => {
       deliveries.filter(({ id }) => unexplained.includes(id)),
       [],
     )
+    assert.ok(!hasTooManyRepeats(deliveries), `${deliveries.length} deliveries of ${ids.size}`)
   })
   assert.match((await tsq('topic show invoices')).stdout, /^ *11 +127\.0\.0\.1:\d+ +0 /m)
   t.diagnostic(

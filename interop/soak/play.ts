@@ -29,6 +29,7 @@ import { OPERATIONS, returnDeadLetters } from './steps/operations.ts'
 import { missingAnswers } from './verdict/answers.ts'
 import { missingConfirmations } from './verdict/confirmations.ts'
 import type { Violation } from './verdict/record.ts'
+import { missingReports } from './verdict/reports.ts'
 
 export interface Plan {
   readonly seed: number
@@ -182,6 +183,7 @@ function writeRecords({ workload, application, filtered, httpClients }: Stage): 
   for (const { name, deliveries } of filtered) write(`${name}.jsonl`, deliveries)
   write('http-messages.jsonl', httpClients.messages)
   write('jobs.jsonl', application.jobs)
+  write('reports.jsonl', application.reports.all)
   write('answers.jsonl', application.calls.answers)
   write(
     'messages.jsonl',
@@ -225,6 +227,8 @@ async function play(): Promise<string[]> {
   if (plan.steps === undefined)
     for (const answer of missingAnswers(calls.answers, [node.name, ...CALLERS]))
       stage.note('answer', `the run has never had "${answer}"`)
+  for (const kind of missingReports(stage.application.reports.all))
+    stage.note('answer', `the run has never had a report of the kind "${kind}"`)
   for (const missing of missingConfirmations(stage.httpRecord))
     stage.note('answer', `the new release has never confirmed ${missing}`)
   const sent = stage.httpClients.messages
@@ -239,7 +243,7 @@ async function play(): Promise<string[]> {
   const messages = stage.workload.keys.reduce((sum, key) => sum + key.messages.length, 0)
   const filtered = stage.filtered.map(({ name, deliveries }) => `${deliveries.length} on ${name}`)
   log(
-    `${jobs.length} jobs in ${runs} runs, ${calls.answers.length} answers, and ${messages} messages on ${CHANNELS.length} channels, with ${filtered.join(' and ')}`,
+    `${jobs.length} jobs in ${runs} runs, ${calls.answers.length} answers, ${stage.application.reports.all.length} reports, and ${messages} messages on ${CHANNELS.length} channels, with ${filtered.join(' and ')}`,
   )
   return describe(stage.violations())
 }

@@ -30,6 +30,7 @@ import type {
   Outage,
   Violation,
 } from './verdict/record.ts'
+import { judgeReports } from './verdict/reports.ts'
 import {
   falseAlarms,
   missedPauses,
@@ -240,6 +241,7 @@ export class Stage {
       ...lostJobs(this.#record),
       ...judgeJobs(this.#record),
       ...judgeAnswers(this.#record),
+      ...judgeReports(this.application.reports.all, this.faults),
       ...judgeConfirmations(this.httpRecord),
       ...judgeLocalTopic(this.httpRecord),
       ...judgeMessages(history, CHANNELS, faults),

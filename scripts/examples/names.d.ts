@@ -3,14 +3,13 @@
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import type { StreamClient } from 'getstream'
-import type { Consumer, ConsumerOptions, EventBus, Message, Producer } from 'tsq'
+import type { Consumer, ConsumerOptions, EventBus, Producer } from 'tsq'
 
 declare global {
   type Order = { readonly id: number }
   function bill(order: Order): Promise<void>
   function charge(order: Order): Promise<void>
   const body: Buffer
-  function handle(message: Message): Promise<void>
   function saveAll(rows: unknown[]): Promise<number[]>
   const where: { topic: string; channel: string; nsqd: string }
   const bus: EventBus

@@ -16,14 +16,21 @@ import { until } from '@tsq/testing'
 import { codeBlocks, pagesIn, read, repository } from './markdown.ts'
 
 /** The pages for users who have installed only `tsq`. */
-export const GUIDES = ['README.md', 'packages/tsq/README.md', ...pagesIn('docs/guides')]
+export const GUIDES = [
+  'README.md',
+  'packages/tsq/README.md',
+  ...pagesIn('docs/guides'),
+  ...['node-library', 'producers-and-consumers', 'schedules'].map(
+    (name) => `docs/reference/${name}.md`,
+  ),
+]
 
 const REFERENCE = 'docs/reference/client'
 const REFERENCE_IMPORT = "import { Consumer, Producer, ProducerPool } from '@tsq/client'\n"
 const COMPILER_OPTIONS = {
   strict: true,
-  target: 'ES2022',
-  lib: ['ES2023', 'ESNext.Disposable'],
+  target: 'ES2025',
+  lib: ['ES2025', 'ESNext.Disposable'],
   module: 'NodeNext',
   types: ['node'],
   outDir: 'out',
@@ -57,26 +64,34 @@ export const README_EXAMPLES: readonly Example[] = [
 ]
 
 const guide = (name: string): string => `docs/guides/${name}.md`
+const reference = (name: string): string => `docs/reference/${name}.md`
 /** In this order, on one cluster. The other examples are fragments of the reader's program, or need a framework. */
 export const GUIDE_EXAMPLES: readonly Example[] = [
   { page: guide('build/publish'), number: 1, prints: /^$/ },
-  { page: guide('build/consume'), number: 1, prints: /^{ id: 1, total: 250 }\n$/ },
-  { page: guide('build/node-client'), number: 1, prints: /^$/ },
-  { page: guide('build/node-client'), number: 2, prints: /^$/ },
-  { page: guide('build/node-client'), number: 3, prints: /^{ id: 1 }\n/ },
-  { page: guide('build/typed-messages'), number: 1, prints: /^1 EUR\n$/ },
-  { page: guide('build/typed-messages'), number: 2, prints: /^2\n$/ },
-  { page: guide('build/node-client'), number: 6, prints: /source: 'web'.* c7 order-17\n/s },
+  { page: guide('build/publish'), number: 2, prints: /^{ id: 1, total: 250 }\n$/ },
+  { page: reference('producers-and-consumers'), number: 1, prints: /^$/ },
+  { page: reference('producers-and-consumers'), number: 2, prints: /^$/ },
+  { page: reference('producers-and-consumers'), number: 3, prints: /^{ id: 1 }\n/ },
+  { page: guide('build/publish'), number: 5, prints: /^1 EUR\n$/ },
+  { page: reference('producers-and-consumers'), number: 11, prints: /^2\n$/ },
+  {
+    page: reference('producers-and-consumers'),
+    number: 6,
+    prints: /source: 'web'.* c7 order-17\n/s,
+  },
   { page: guide('build/jobs'), number: 1, prints: /^added \S{36}\n$/ },
   { page: guide('build/jobs'), number: 2, prints: /^sending { to: 'ann@example\.com' }\n$/ },
   { page: guide('build/jobs'), number: 3, isTyped: true, prints: /^charging 500\n$/ },
   { page: guide('build/jobs'), number: 4, prints: /^inviting ann@example\.com\n$/ },
-  { page: guide('build/job-failures'), number: 1, prints: /^$/ },
+  { page: guide('build/retries'), number: 1, prints: /^$/ },
+  { page: guide('build/retries'), number: 3, prints: /^$/ },
   { page: guide('build/job-ids'), number: 1, prints: /^delayed\ncancelled\n$/ },
   { page: guide('build/job-ids'), number: 2, prints: /^replaced\n$/ },
   { page: guide('build/job-ids'), number: 3, isTyped: true, prints: /^$/ },
   { page: guide('build/job-ids'), number: 4, prints: /^$/ },
-  { page: guide('build/past-jobs'), number: 1, prints: /^no record since .+\n$/ },
+  { page: guide('build/job-ids'), number: 5, prints: /^no record since .+\n$/ },
+  { page: guide('build/children'), number: 1, prints: /^text of page 1, text of page 2\n$/ },
+  { page: guide('build/children'), number: 2, prints: /^{ total: 2, ended: 0 }\ncancelled\n$/ },
   { page: guide('build/results'), number: 1, prints: /^{ url: '\/reports\/7\.pdf' }\n$/ },
   {
     page: guide('build/results'),
@@ -84,12 +99,14 @@ export const GUIDE_EXAMPLES: readonly Example[] = [
     prints: /^running { done: 2, of: 3 }\n[^]*^finished undefined\n$/m,
   },
   { page: guide('build/results'), number: 3, prints: /^stopping\ncancelled\n$/ },
-  { page: guide('build/long-jobs'), number: 3, prints: /^[\da-f]{64}\n$/ },
-  { page: guide('build/queue-settings'), number: 1, prints: /^$/ },
-  { page: guide('build/queue-settings'), number: 2, prints: /^$/ },
+  { page: guide('build/long-jobs'), number: 4, prints: /^[\da-f]{64}\n$/ },
+  { page: guide('build/jobs'), number: 5, prints: /^$/ },
+  { page: guide('build/order-and-duplicates'), number: 1, prints: /^$/ },
   { page: guide('build/delays-and-schedules'), number: 1, prints: /^$/ },
   { page: guide('build/delays-and-schedules'), number: 2, prints: /^$/ },
-  { page: guide('build/delays-and-schedules'), number: 3, prints: /^[\da-f]{16}\n$/ },
+  { page: guide('build/delays-and-schedules'), number: 3, prints: /T0[78]:00:00\.000Z\n1\n$/ },
+  { page: guide('build/delays-and-schedules'), number: 4, prints: /^$/ },
+  { page: reference('schedules'), number: 1, prints: /^[\da-f]{16}\n$/ },
   { page: guide('build/fairness'), number: 1, prints: /^password reset\nnewsletter\n$/ },
   { page: guide('build/fairness'), number: 2, prints: /^$/ },
   { page: guide('build/fairness'), number: 3, prints: /^$/ },
@@ -102,7 +119,7 @@ export const GUIDE_EXAMPLES: readonly Example[] = [
   },
   { page: guide('build/testing'), number: 3, isTyped: true, prints: /^(?:#|ℹ) pass 1$/m },
   { page: guide('build/testing'), number: 4, isTyped: true, prints: /^billed 1\n$/ },
-  { page: 'docs/reference/schedules.md', number: 1, prints: /^(?:{"due":"\S+Z"}\n){3}$/ },
+  { page: reference('schedules'), number: 2, prints: /^(?:{"due":"\S+Z"}\n){3}$/ },
   {
     page: guide('migrate/from-bullmq'),
     number: 1,
@@ -110,7 +127,7 @@ export const GUIDE_EXAMPLES: readonly Example[] = [
     prints: /^sent to ann@example\.com\n$/,
   },
   { page: guide('start/choosing-a-setup'), number: 1, prints: /^billed {"id":1}\n$/ },
-  { page: guide('run/administration'), number: 1, prints: /^1\n$/ },
+  { page: reference('node-library'), number: 1, prints: /^1\n$/ },
 ]
 
 function examplesIn(page: string): string[] {

@@ -35,7 +35,9 @@ test('pages that comments, messages, alerts and the web UIs name exist, with the
   const sources = [...filesIn('', SOURCE_FILE), ...filesIn('', SCRIPT)]
   const links = sources.flatMap((source) =>
     Array.from(
-      read(source).matchAll(/(?<![\w-])(docs\/[\w./-]+\.md)(?:#([\w-]+))?/g),
+      read(source).matchAll(
+        /(?<![\w-])((?:docs\/[\w./-]+|companions\/\w+\/design)\.md)(?:#([\w-]+))?/g,
+      ),
       ([, file, anchor]) => ({ source, file: file!, anchor }),
     ),
   )

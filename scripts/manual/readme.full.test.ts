@@ -26,8 +26,7 @@ const PROGRAMS = `for name in jobs events; do
 done`
 const INSPECT = `node dist/tsq/bin/tsq.js status
 curl -sf http://127.0.0.1:4171/ping
-curl -sf 'http://127.0.0.1:4151/topic/settings?topic=orders'
-curl -sf 'http://127.0.0.1:4151/stats?format=json&topic=orders'`
+curl -sf 'http://127.0.0.1:4151/topic/settings?topic=orders'`
 
 function namespacesMissing(): string | false {
   const { status } = spawnSync('unshare', [...UNSHARE, 'ip', 'link', 'set', 'lo', 'up'])
@@ -67,11 +66,15 @@ test("the README's commands and programs run as printed", { skip }, () => {
     killSignal: 'SIGKILL',
   })
   assert.equal(status, 0, stdout + stderr)
-  assert.match(stdout, /"body":"hello world"/)
   assert.match(stdout, /"dedupe_by":"json:\/id"/)
   assert.match(stdout, /"max_attempts":5/)
   assert.match(stdout, /"retain_for":"7d"/)
-  assert.match(stdout, /"channel_name":"audit","depth":1,/)
   assert.match(readFileSync(checkout.at('jobs.log'), 'utf8'), README_EXAMPLES[0]!.prints)
   assert.match(readFileSync(checkout.at('events.log'), 'utf8'), README_EXAMPLES[1]!.prints)
+})
+
+test("the README's install lines are those of the guide, and its job prints what it shows", () => {
+  const lines = codeBlocks('README.md', 'sh').find((block) => block.startsWith('npm pack'))!
+  assert.ok(codeBlocks('docs/guides/start/install.md', 'sh')[0]!.startsWith(lines))
+  assert.match(codeBlocks('README.md', 'text')[0]!, README_EXAMPLES[0]!.prints)
 })

@@ -6,6 +6,7 @@ import { packagePath } from '../workspaces.ts'
 import { BACKUP_MUTANTS } from './backups.ts'
 import { CHANNEL_MUTANTS } from './channel.ts'
 import { CHECKPOINT_MUTANTS } from './checkpoints.ts'
+import { CHILDREN_MUTANTS } from './children.ts'
 import { CLIENT_MUTANTS } from './client.ts'
 import { COMMAND_MUTANTS } from './commands.ts'
 import { COMPACTION_MUTANTS } from './compaction.ts'
@@ -31,6 +32,7 @@ import { FEEDS_MUTANTS } from './feeds.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
 import { RESULT_MUTANTS } from './results.ts'
 import { ROLLBACK_MUTANTS } from './rollback.ts'
+import { QUEUE_SCHEDULE_MUTANTS } from './queue-schedules.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
 import { SETTING_MUTANTS } from './settings.ts'
 import { STORAGE_MUTANTS } from './storage.ts'
@@ -44,6 +46,7 @@ const SCORES_OVER_TIME = 'companions/feeds/test/rank/time.test.ts'
 const RANKED_PAGES = 'companions/feeds/test/rank/pages.full.test.ts'
 
 export const MUTANTS: readonly Mutant[] = [
+  ...CHILDREN_MUTANTS,
   ...CLIENT_MUTANTS,
   ...ATTEMPT_MUTANTS,
   ...QUEUE_MUTANTS,
@@ -61,6 +64,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRUST_MUTANTS,
   ...ROLLBACK_MUTANTS,
   ...SCHEDULE_MUTANTS,
+  ...QUEUE_SCHEDULE_MUTANTS,
   ...BACKUP_MUTANTS,
   ...OPERATION_MUTANTS,
   ...COMMAND_MUTANTS,

@@ -69,6 +69,13 @@ export const NUMBERED_BATCH_MUTANTS: readonly Mutant[] = [
     caughtBy: BROKER,
   },
   {
+    name: 'numbered batch: forgets the later messages with headers in a restart',
+    file: 'broker/dist/src/dedupe/restore-ids.js',
+    text: 'duplicates.restoredBatch?.has(sequence, frames, at) !== true',
+    replacement: 'true',
+    caughtBy: BROKER,
+  },
+  {
     name: 'numbered batch: trusts a header that was passed on',
     file: STORED,
     text: 'Number(first) !== sequence',
@@ -85,7 +92,7 @@ export const NUMBERED_BATCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'numbered batch: forwards the messages of a partitioned topic without their ids',
     file: 'cluster/dist/src/partitions/forwarding/routed-publisher.js',
-    text: 'this.publishWithHeaders(message, 0, end, 0);',
+    text: 'this.publishWithHeaders(message, 0, end, delayMs);',
     replacement: 'this.publish(message, 48, end, 0);',
     caughtBy: CLUSTER,
   },

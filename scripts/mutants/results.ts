@@ -9,6 +9,7 @@ const RECORDS = `${TESTS}/records.full.test.ts`
 const FAILOVERS = `${TESTS}/failovers.full.test.ts`
 const SIMULATION = 'packages/tsq/test/simulation/results/simulation.full.test.ts'
 const BROKER = 'broker/dist/src'
+const AFTER_STOP = 'packages/broker/test/dedupe/after-stop.test.ts'
 const FOLLOWED = 'nsqd/dist/src/jobs/watching/followed-job.js'
 
 export const RESULT_MUTANTS: readonly Mutant[] = [
@@ -32,6 +33,34 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
     text: 'if (channel.settings.keepResults)',
     replacement: 'if (false)',
     caughtBy: WAITS,
+  },
+  {
+    name: 'results: a wait moves to a later job with its id',
+    file: 'protocol/dist/src/job-watches.js',
+    text: 'messageId ? { message_id: messageId } : { id }',
+    replacement: '{ id }',
+    caughtBy: 'packages/tsq/test/queue/waiting.full.test.ts',
+  },
+  {
+    name: 'results: an add just after the end of a stopped run is a duplicate',
+    file: `${BROKER}/dedupe/tracked-publishes.js`,
+    text: '!owner.hasStopped(earlier)',
+    replacement: 'true',
+    caughtBy: AFTER_STOP,
+  },
+  {
+    name: 'results: a stopped run ends as replaced',
+    file: `${BROKER}/channel/operations/administration.js`,
+    text: '!runs.stopped.has(one)',
+    replacement: 'true',
+    caughtBy: AFTER_STOP,
+  },
+  {
+    name: 'results: a stop that is repeated early finds no job',
+    file: 'nsqd/dist/src/jobs/operations/repeats.js',
+    text: '!storesTokenLate',
+    replacement: 'true',
+    caughtBy: STOPS,
   },
   {
     name: 'results: a wait hangs when its job finishes',

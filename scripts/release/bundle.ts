@@ -68,7 +68,7 @@ async function buildInto(
       ssr: true,
       outDir,
       emptyOutDir: false,
-      target: 'node20',
+      target: 'node26',
       // Names are kept for readable stack traces.
       minify: false,
       license: { fileName: LICENSES },

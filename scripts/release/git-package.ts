@@ -7,7 +7,7 @@ import path from 'node:path'
 
 import { PACKAGE_FOLDERS } from '../workspaces.ts'
 import { writeLaunchers } from './launchers.ts'
-import { manifestOf, root } from './manifests.ts'
+import { BUNDLED_LIST, manifestOf, root } from './manifests.ts'
 import { CONTRIB_FILES, layOutCommands } from './packages.ts'
 
 const INPUTS = [
@@ -40,7 +40,8 @@ const stamp = path.join(root, 'dist/.from')
 const current = fingerprint()
 if (!existsSync(stamp) || readFileSync(stamp, 'utf8') !== current) {
   rmSync(path.join(root, 'dist'), { recursive: true, force: true })
-  await layOutCommands(path.join(root, 'dist/tsq'))
+  const bundled = await layOutCommands(path.join(root, 'dist/tsq'))
+  writeFileSync(BUNDLED_LIST, JSON.stringify(bundled))
   writeLaunchers(path.join(root, 'dist/bin'), Object.keys(manifestOf('.')['bin'] as object), load)
   writeFileSync(stamp, current)
 }

@@ -11,6 +11,9 @@ export interface Bundled {
   readonly text: string
 }
 
+/** Where a build lists the {@link Bundled} packages of the checkout's bundle. */
+export const BUNDLED_LIST = path.join(root, 'dist/.bundled.json')
+
 export interface Manifest {
   readonly name: string
   readonly version: string

@@ -113,8 +113,8 @@ function compile(declarations: string): Map<string, string> {
   const compilerOptions = {
     strict: true,
     exactOptionalPropertyTypes: true,
-    target: 'ES2022',
-    lib: ['ES2023', 'ESNext.Disposable'],
+    target: 'ES2025',
+    lib: ['ES2025', 'ESNext.Disposable'],
     module: 'NodeNext',
     types: ['node'],
     checkJs: true,

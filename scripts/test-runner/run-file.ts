@@ -9,11 +9,6 @@ import { emptyReport, type Report } from './reporter.ts'
 import type { TestFile } from './suites.ts'
 
 const SHARED_PROCESS = path.join(import.meta.dirname, 'shared-process.js')
-/**
- * Node 20 spends up to a third of a test's CPU time on optimizing code that then hardly runs, so this makes it wait
- * longer. Later versions lack the flag. The daemons that a test starts keep the default.
- */
-const V8_FLAGS = process.versions.node.startsWith('20.') ? ['--interrupt-budget=500000'] : []
 
 type Paths = Pick<TestFile, 'source' | 'compiled'>
 
@@ -42,7 +37,6 @@ export async function runFiles(
   using folder = new TempFolder('test-runner')
   writeFileSync(folder.at('report'), '')
   const args = [
-    ...V8_FLAGS,
     '--test-reporter=spec',
     '--test-reporter-destination=stdout',
     `--test-reporter=${new URL('reporter.js', import.meta.url).href}`,

@@ -6,39 +6,43 @@ import { CONTENTS, linkedFile, read, sitePathOf } from './sources.ts'
 
 type Item = DefaultTheme.SidebarItem
 
-const REFERENCE = 'docs/reference/README.md'
+/** The folders that have a sidebar of their own, made from their README. */
+const INDEXED = ['docs/reference', 'docs/guides/companions', 'docs/dev']
 
 export function sidebars(): DefaultTheme.SidebarMulti {
-  return { '/': manualSidebar(), '/docs/reference/': referenceSidebar() }
+  const indexed = INDEXED.map(
+    (folder) => [`/${folder}/`, indexSidebar(`${folder}/README.md`)] as const,
+  )
+  return { '/': manualSidebar(), ...Object.fromEntries(indexed) }
 }
 
-/** Each list item that begins with a link is an entry. An indented item belongs to the entry above it. */
+/** Each list item that begins with a link is an entry. */
 function manualSidebar(): Item[] {
   return partsOf(CONTENTS)
     .slice(1)
     .map(({ title, text }) => {
-      const items: Item[] = []
-      for (const [, indent, name, target] of text.matchAll(/^( *)- \[(.+?)\]\((.+?)\)/gm)) {
-        const item = { text: labelOf(name!), link: routeOf(CONTENTS, target!) }
-        const parent = indent === '' ? undefined : items.at(-1)
-        if (parent === undefined) items.push(item)
-        else parent.items = [...(parent.items ?? []), item]
-      }
+      const items = Array.from(text.matchAll(/^- \[(.+?)\]\((.+?)\)/gm), ([, name, target]) => ({
+        text: labelOf(name!),
+        link: routeOf(CONTENTS, target!),
+      }))
       return { text: title, collapsed: true, items }
     })
 }
 
-/** The reference's index links to its pages from within sentences, so each entry is named by its page's title. */
-function referenceSidebar(): Item[] {
-  const parts = partsOf(REFERENCE).map(({ title, text }) => {
-    const targets = Array.from(text.matchAll(/\]\((\w[\w/.-]*\.md)/g), ([, target]) => target!)
+/** An index links to its pages from within sentences, so each entry is named by its page's title. */
+function indexSidebar(index: string): Item[] {
+  const parts = partsOf(index).map(({ title, text }) => {
+    const targets = Array.from(text.matchAll(/\]\(([\w/.-]+\.md)/g), ([, target]) => target!)
     const items = [...new Set(targets)].map((target) => ({
-      text: partsOf(linkedFile(REFERENCE, target)!)[0]!.title,
-      link: routeOf(REFERENCE, target),
+      text: partsOf(linkedFile(index, target)!)[0]!.title,
+      link: routeOf(index, target),
     }))
     return { text: title, collapsed: true, items }
   })
-  return [{ text: 'Back to the manual', link: '/docs/' }, ...parts]
+  return [
+    { text: 'Back to the manual', link: '/docs/' },
+    ...parts.filter(({ items }) => items.length > 0),
+  ]
 }
 
 /** Splits a page at its title and at each `##` heading. */

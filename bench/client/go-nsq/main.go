@@ -4,6 +4,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"log/slog"
 	"os"
 	"strconv"
 	"sync/atomic"
@@ -45,7 +46,6 @@ func measure(run func()) {
 func publish(address, topic string, outstanding, batchOf, messages int, body []byte) {
 	producer, err := nsq.NewProducer(address, nsq.NewConfig())
 	must(err)
-	producer.SetLoggerLevel(nsq.LogLevelError)
 	must(producer.Ping())
 	batch := make([][]byte, batchOf)
 	for i := range batch {
@@ -53,7 +53,7 @@ func publish(address, topic string, outstanding, batchOf, messages int, body []b
 	}
 	keepUnderWay := func(calls int) {
 		if outstanding == 1 {
-			for i := 0; i < calls; i++ {
+			for range calls {
 				must(producer.Publish(topic, body))
 			}
 			return
@@ -84,11 +84,10 @@ func consume(address, topic string, maxInFlight, messages int) {
 	config.MaxInFlight = maxInFlight
 	consumer, err := nsq.NewConsumer(topic, "c", config)
 	must(err)
-	consumer.SetLoggerLevel(nsq.LogLevelError)
-	var seen int64
+	var seen atomic.Int64
 	all := make(chan bool)
 	consumer.AddHandler(nsq.HandlerFunc(func(*nsq.Message) error {
-		if atomic.AddInt64(&seen, 1) == int64(messages) {
+		if seen.Add(1) == int64(messages) {
 			close(all)
 		}
 		return nil
@@ -102,6 +101,7 @@ func consume(address, topic string, maxInFlight, messages int) {
 }
 
 func main() {
+	slog.SetLogLoggerLevel(slog.LevelError) // go-nsq logs with slog
 	address, topic := os.Args[2], os.Args[3]
 	outstanding, batchOf, messages := number(4), number(5), number(6)
 	if os.Args[1] == "publish" {

@@ -25,6 +25,9 @@ type call struct {
 	State                           tsq.State
 	Where, Name, After              string
 	Limit                           int
+	Prefix                          string
+	Definition                      object
+	Children                        []call
 }
 
 func (s *Server) answer(c call) object {
@@ -50,13 +53,21 @@ func (s *Server) perform(t *topic, c call) object {
 		return s.counts(t)
 	case "list":
 		return s.list(t, c)
-	case "replace":
+	case "schedule", "unschedule", "find_schedule":
+		return t.answerAboutSchedule(c)
+	case "list_schedules":
+		return t.listSchedules(c)
+	case "add", "replace":
 		return s.replace(t, c)
 	}
 	j := t.find(c.ID, c.MessageID)
 	switch {
 	case j == nil:
 		return object{"outcome": "absent", "result": tsq.ResultNotFound}
+	case c.Op == "children":
+		return s.childrenOf(j)
+	case c.Op == "promote" && j.waitsForChildren():
+		return object{"outcome": "refused", "status": 409, "code": "WAITS_FOR_CHILDREN", "detail": "the job runs when its children have ended"}
 	case c.Op == "cancel" && j.hasNotStarted():
 		if run := j.runBefore(); run != nil && c.Running {
 			s.cancel(j, false)
@@ -76,6 +87,7 @@ func (s *Server) perform(t *topic, c call) object {
 	case c.Op == "rerun" && j.hasRecord():
 		delete(t.latest, j.ID)
 		s.add(t, message{ID: j.ID, Key: j.Key, Body: string(j.Body), Headers: j.Headers})
+		t.latest[j.ID].children = j.children
 		return done(tsq.ResultAdded)
 	case c.Op == "drop" && s.drop(t, j.ID):
 		return done(tsq.ResultDropped)
@@ -92,9 +104,9 @@ func (t *topic) find(id, messageID string) *job {
 	if messageID == "" && t.latest[id] != nil {
 		return t.latest[id]
 	}
-	for i := len(t.jobs) - 1; i >= 0; i-- {
-		j := t.jobs[i]
-		if (j.ID == id || j.messageID == cmp.Or(messageID, id)) && (j.State == tsq.Dead || j.hasRecord()) {
+	for _, j := range slices.Backward(t.jobs) {
+		isKnown := j.State == tsq.Dead || j.hasRecord() || messageID != "" && (j.hasNotStarted() || j.State == tsq.Running)
+		if (j.ID == id || j.messageID == cmp.Or(messageID, id)) && isKnown {
 			return j
 		}
 	}
@@ -154,6 +166,15 @@ func (s *Server) replace(t *topic, c call) object {
 	if json.Unmarshal([]byte(cmp.Or(c.HeadersJSON, "{}")), &m.Headers) != nil {
 		return invalidCall("headers_json is not a JSON object")
 	}
+	if refusal := t.refuseFamily(c); refusal != nil {
+		return refusal
+	}
+	if c.Op == "add" {
+		if !s.addWithChildren(t, m, c.Children) {
+			return object{"outcome": "unchanged", "result": tsq.StatusDuplicate}
+		}
+		return done(tsq.StatusAdded)
+	}
 	status := tsq.StatusAdded
 	switch earlier := t.latest[c.ID]; {
 	case c.IfID != "" && (earlier == nil || earlier.messageID != c.IfID || !earlier.hasNotStarted()):
@@ -168,7 +189,7 @@ func (s *Server) replace(t *topic, c call) object {
 		status = tsq.StatusReplaced
 	}
 	delete(t.latest, c.ID)
-	s.add(t, m)
+	s.addWithChildren(t, m, c.Children)
 	return done(status)
 }
 
@@ -183,13 +204,18 @@ func (s *Server) view(j *job) object {
 	}
 	switch j.State {
 	case tsq.Delayed:
-		view["due"] = s.realTime(j.due)
+		if !j.waitsForChildren() {
+			view["due"] = s.realTime(j.due)
+		}
 	case tsq.Finished:
 		view["outcome"], view["result_json"], view["result_error"] = "completed", j.Result, j.finish.ResultError
 	case tsq.Running:
 		view["progress_json"], view["stopping"] = j.Progress, j.isStopping
 	case tsq.Dead:
 		view["died"] = s.realTime(j.ended)
+	}
+	if view["parent"] = j.Headers["##parent"]; j.children != nil {
+		view["children"] = object{"total": len(j.children), "ended": len(j.children) - len(j.pendingChildren())}
 	}
 	if j.hasRecord() {
 		view["finished"] = s.realTime(j.ended)

@@ -23,6 +23,7 @@ func (s *Server) counts(t *topic) object {
 	for _, state := range []tsq.State{tsq.Waiting, tsq.Delayed, tsq.Running, tsq.Dead, tsq.Finished} {
 		counts[string(state)] = len(t.inState(state))
 	}
+	counts["waiting_for_children"] = len(slices.DeleteFunc(t.inState(tsq.Delayed), func(j *job) bool { return !j.waitsForChildren() }))
 	reply := object{"outcome": "unchanged", "counts": counts}
 	if records := t.inState(tsq.Finished); len(records) > 0 {
 		oldest := slices.MinFunc(records, func(a, b *job) int { return cmp.Compare(a.ended, b.ended) })
@@ -88,11 +89,11 @@ func (s *Server) list(t *topic, c call) object {
 // hasValueAt takes a JSON pointer without its first slash.
 func hasValueAt(body []byte, path, wanted string) bool {
 	var value any
-	decoder := json.NewDecoder(bytes.NewReader(body))
+	decoder := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(body, []byte("\ufeff"))))
 	if decoder.UseNumber(); decoder.Decode(&value) != nil {
 		return false
 	}
-	for _, token := range strings.Split(path, "/") {
+	for token := range strings.SplitSeq(path, "/") {
 		switch parent := value.(type) {
 		case object:
 			value = parent[pointerEscapes.Replace(token)]

@@ -37,6 +37,7 @@ type refusal struct {
 type message struct {
 	ID, Key, Body, Defer string
 	Headers              tsq.Headers
+	Bytes                []byte `json:"body_base64"`
 }
 
 // fields are those of all routes' JSON bodies.
@@ -62,7 +63,7 @@ func (s *Server) RoundTrip(request *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	path, query := request.URL.Path, request.URL.Query()
-	given := fields{message: message{ID: query.Get("id"), Key: query.Get("key"), Defer: query.Get("defer")}}
+	given := fields{ID: query.Get("id"), Key: query.Get("key"), Defer: query.Get("defer")}
 	if path == "/pub" {
 		given.Body = string(body)
 		err = json.Unmarshal([]byte(cmp.Or(query.Get("headers_json"), "{}")), &given.Headers)
@@ -133,12 +134,14 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 			replies[i] = s.answer(c)
 		}
 		return object{"replies": replies}
+	case "/channel/create":
+		return []byte{} // a channel always begins with the topic's first message
 	case "/channel/pause", "/channel/unpause":
 		t.isPaused = path == "/channel/pause"
 		return []byte{}
 	case "/receive":
 		if t.consumed = cmp.Or(t.consumed, given.Channel); t.consumed != given.Channel {
-			return refusal{"UNSUPPORTED_ARG", "tsqtest lets only one channel of a topic be consumed"}
+			return refusal{"UNSUPPORTED_ARG", "tsqtest lets only one channel of a topic be consumed; use a Broker"}
 		}
 		results := s.respond("/finish", fields{Tokens: given.Finish})
 		return object{
@@ -173,8 +176,8 @@ func (s *Server) add(t *topic, m message) bool {
 	if maps.Copy(headers, m.Headers); m.Key != "" {
 		headers["##key"] = m.Key
 	}
-	j := &job{topic: t, added: s.now, messageID: fmt.Sprintf("%016x", len(t.jobs)+1)}
-	j.Message, j.Name = tsq.Message{ID: m.ID, Key: m.Key, Headers: headers, Body: []byte(m.Body)}, headers["name"]
+	j := &job{topic: t, added: s.now, published: time.Now(), messageID: fmt.Sprintf("%016x", len(t.jobs)+1)}
+	j.Message, j.Name = tsq.Message{ID: m.ID, Key: m.Key, Headers: headers, Body: append(m.Bytes, m.Body...)}, headers["name"]
 	j.priority, _ = strconv.Atoi(headers["##priority"]) // each is 0 without its header
 	j.maxAttempts, _ = strconv.Atoi(headers["##max_attempts"])
 	j.MaxRunTime, _ = time.ParseDuration(headers["##max_run_time"])
@@ -204,6 +207,7 @@ func (s *Server) enqueue(j *job, delay string) {
 func (s *Server) end(j *job, state tsq.State) {
 	s.endings++
 	j.State, j.ended, j.endNumber = state, s.now, s.endings
+	s.endFamily(j)
 }
 
 func (s *Server) deliver(t *topic, count int) (messages []object) {
@@ -226,7 +230,7 @@ func (s *Server) deliver(t *topic, count int) (messages []object) {
 		s.leases[token], j.State, j.Progress = j, tsq.Running, ""
 		j.Attempts++
 		messages = append(messages, object{
-			"token": token, "publish_id": j.ID, "key": j.Key, "attempts": j.Attempts, "headers": j.Headers, "body_base64": j.Body,
+			"token": token, "id": j.messageID, "published_ms": j.published.UnixMilli(), "publish_id": j.ID, "key": j.Key, "attempts": j.Attempts, "headers": j.Headers, "body_base64": j.Body,
 			"run_limit_ms": j.MaxRunTime.Milliseconds(),
 		})
 	}

@@ -2,11 +2,11 @@
 //
 // A [Server] has ids, delays, priorities, attempts, holds and dead jobs, and answers every call of a queue.
 // With the setting keep_finished, it keeps every record, and with KeepResults every result.
-// It has progress, watches and CancelRunning. It retries a failed job at once, and a
+// It has progress, watches, children and CancelRunning. It retries a failed job at once, and a
 // lease never expires. A job's MaxRunTime passes in real time.
 // A job with a Key is refused unless its queue has declared order_by or fair_by, and a message with
 // the ID of one from the last 5 minutes is dropped unless dedupe_by is off. The server applies no other
-// setting, runs no schedule, and lets only one channel of a topic be consumed. Test those against "tsq up".
+// setting, runs no schedule, and lets only one channel of a topic be consumed. Test those with a [Broker].
 package tsqtest
 
 import (
@@ -42,12 +42,14 @@ type job struct {
 	Job
 	topic             *topic
 	messageID         string
+	published         time.Time
 	endNumber         int           // its place in the order in which jobs have ended
 	added, due, ended time.Duration // on the server's clock
 	maxAttempts       int           // 0 for the topic's
 	priority          int
 	isStopping        bool
 	finish            entry
+	children          []string // their ids; nil for a job that was added without any
 }
 
 func (j *job) hasNotStarted() bool { return j.State == tsq.Waiting || j.State == tsq.Delayed }
@@ -60,6 +62,7 @@ type topic struct {
 	heldUntil    time.Duration // on the server's clock
 	maxAttempts  int
 	settings     object
+	schedules    map[string]object
 	consumed     string // the name of the channel
 }
 
@@ -112,7 +115,7 @@ func (s *Server) Advance(d time.Duration) {
 	s.now += d
 	for _, t := range s.topics {
 		for _, j := range t.jobs {
-			if j.State == tsq.Delayed && j.due <= s.now {
+			if j.State == tsq.Delayed && j.due <= s.now && !j.waitsForChildren() {
 				j.State = tsq.Waiting
 			}
 		}

@@ -40,6 +40,8 @@ type watchRequest struct {
 type watch struct {
 	Key            int
 	Topic, ID, For string
+	MessageID      string `json:"message_id"`
+	Identify       bool
 	job            *job // nil if there is none
 	told           string
 }
@@ -75,7 +77,10 @@ func (s *Server) editWatcher(request watchRequest) (id string) {
 		delete(s.watchers[id], key)
 	}
 	for _, w := range request.Watch {
-		w.job = s.topic(w.Topic).find(w.ID, "")
+		if w.MessageID != "" {
+			w.ID = ""
+		}
+		w.job = s.topic(w.Topic).find(w.ID, w.MessageID)
 		s.watchers[id][w.Key] = &w
 	}
 	return id
@@ -108,7 +113,8 @@ func (s *Server) updateOf(w *watch) object {
 	switch {
 	case j.hasNotStarted() || j.State == tsq.Running:
 		told := w.told
-		if w.told = fmt.Sprint(j.State, j.Attempts, j.Progress, j.isStopping); w.For == "result" || w.told == told {
+		w.told = fmt.Sprint(j.State, j.Attempts, j.Progress, j.isStopping, len(j.pendingChildren()))
+		if w.told == told || w.For == "result" && (told != "" || !w.Identify) {
 			return nil
 		}
 		update["outcome"] = "changed"

@@ -122,6 +122,14 @@ def test_an_older_nsqd_is_refused_by_name(proxy, url, topic):
     assert Queue(topic, [proxy.url, url]).add(1).status == "added"
 
 
+def test_a_consumer_outlives_a_refusal_that_comes_after_its_start(proxy, topic, caplog):
+    faults = [(503, b'{"message":"EXITING"}'), (403, b'{"message":"UNAUTHORIZED"}')]
+    proxy.faults["/receive"] = faults
+    with Client(proxy.url, lease=2).consumer(topic, "c", print) as consumer:
+        until(lambda: consumer.is_connected)
+    assert "cannot receive, and will try again" in caplog.text
+
+
 def test_a_node_that_cannot_keep_the_durability_is_passed_over(proxy, url, topic):
     refusals = [(503, b'{"message":"DURABILITY_UNAVAILABLE"}')] * 100
     proxy.faults = {"/pub": refusals, "/pub/batch": refusals}

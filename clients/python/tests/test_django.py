@@ -307,7 +307,9 @@ def test_the_guide_runs(start, url, tmp_path):
         page = page.replace("django.tasks", "django_tasks")
         apps.append("django_tasks")
     blocks = re.findall(r"(?s)```python\n(.*?)```", page)
-    settings, task, enqueue, sentry, long_task, by_id, schedules, faked, tests = blocks
+    settings, task, enqueue, sentry, long_task, by_id, merging, family, *rest = blocks
+    schedules, for_user, faked, tests = rest
+    settings += 'TASKS["default"]["OPTIONS"]["keep_results"] = True\n'
     (shop := tmp_path / "shop").mkdir()
     (shop / "__init__.py").touch()
     database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
@@ -315,7 +317,9 @@ def test_the_guide_runs(start, url, tmp_path):
     (shop / "settings.py").write_text(project + settings + sentry + schedules)
     unchanged = "    def test_unchanged(self):\n        send_receipt.enqueue(21)\n"
     (shop / "tests.py").write_text(faked + tests + unchanged)
-    (shop / "tasks.py").write_text(task + long_task)
+    (shop / "tasks.py").write_text(
+        f"{task}{long_task}{merging}@task\ndef unreadable():\n    raise Reject('unreadable')\n"
+    )
     manage = partial(
         start,
         sys.executable,
@@ -327,8 +331,20 @@ def test_the_guide_runs(start, url, tmp_path):
     suite = manage("test")
     assert suite.wait() == 0 and "Ran 3 tests" in suite.output, suite.output
     assert suite.printed(r"order (\d+)") == ["19"]
-    shell = manage("shell", "-c", f"from shop.tasks import *\n{enqueue}{by_id}")
+    shell = manage("shell", "-c", f"from shop.tasks import *\n{enqueue}{by_id}{family}{for_user}")
     assert shell.wait() == 0, shell.output
     worker = manage("tsq_worker", "--concurrency", "8")
     assert worker.printed(r"order (\d+)") == ["17"]
+    assert worker.printed(r"merged (\d+) pages") == ["50"]
+    unreadable = "job_options(merge, children=[child(read_page, 8, 0), child(unreadable)])"
+    shell = manage("shell", "-c", f"from shop.tasks import *\n{family}{unreadable}.enqueue(8)")
+    assert shell.wait() == 0, shell.output
+    # The worker logs the exception. django-tasks prints it too, and Django 6 only with DEBUG.
+    assert set(worker.printed(r"Reject: pages (.+) were not read")) == {"[1]"}
     worker.stop()
+
+
+def test_a_task_continues_the_trace_of_its_enqueue(site):
+    site.env["SHOP_TRACING"] = "1"
+    (sent,) = re.findall(r"span send (\S+ in \d+)", site.run("echo.enqueue('traced')"))
+    assert site.worker().printed(r"span process (\S+ in \d+)\n") == [sent]

@@ -9,7 +9,7 @@ import sqlite3
 import threading
 import uuid
 from contextlib import closing
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -19,7 +19,7 @@ from tsq._arguments.durations import parse_duration
 from tsq.testing import FakeServer
 
 DATA = {"id": "user-17"}
-NOW = datetime.now(timezone.utc)
+NOW = datetime.now(UTC)
 
 
 @pytest.fixture
@@ -66,6 +66,7 @@ def server():
         (lambda q: Queue("http://127.0.0.1:1"), "url="),
         (lambda q: Client().publish("orders", DATA, 5000), "delay="),
         (lambda q: Client().publish(exchange="orders", body=DATA), "write topic="),
+        (lambda q: Client().publish("shop", DATA, routing_key="order.paid"), "channel's filter"),
         (lambda q: Client().basic_publish, "publish(topic, body)"),
         (lambda q: Job(DATA)["id"], "job.data['id']"),
         (lambda q: Job(DATA).attemptsMade, "use attempts"),

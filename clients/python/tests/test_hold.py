@@ -1,7 +1,7 @@
 """What only Python has of holds. interop/libraries has what all languages share."""
 
 import time
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from support import Nsqd, get, reaches, until
@@ -15,16 +15,14 @@ def held_for(url: str, topic: str) -> int:
     end = get(f"{url}/topic/settings?topic={topic}&channel=workers")["settings"]["hold_until"]
     if end == "off":
         return 0
-    return round(
-        (datetime.fromisoformat(end.replace("Z", "+00:00")).timestamp() - time.time()) / 60
-    )
+    return round((datetime.fromisoformat(end).timestamp() - time.time()) / 60)
 
 
 def test_a_fake_server_keeps_the_longest_hold():
     queue, ran = Queue("mail"), []
     with FakeServer() as server:
         queue.add(1)
-        queue.hold(datetime.now(timezone.utc) + timedelta(hours=2))
+        queue.hold(datetime.now(UTC) + timedelta(hours=2))
         queue.hold("1h")
         for expected in 0, 1:
             server.advance("1h")

@@ -126,8 +126,9 @@ def test_a_busy_queue_keeps_the_connection_of_its_declaration(url, topic, monkey
         connect(sock, address)
 
     monkeypatch.setattr(socket.socket, "connect", counting)
-    gc.collect()  # The queues of other tests have a connection to share.
     queue = Queue(topic, url, lease=60)
+    # The queues of other tests may have left a connection to share.
+    queue._transport.nodes[0]._pool.get().clear()
     for _ in range(250):
         queue.add(1)
     assert len(addresses) == 1
@@ -172,3 +173,16 @@ def test_only_a_cluster_passes_over_a_silent_first_address(
 
     assert run(transport.call(Waiter(), chosen)) is other
     assert (f"TIMEOUT: no response from {listener_url}/" not in caplog.text) == is_passed_over
+
+
+def test_a_last_attempt_that_times_out_keeps_the_earlier_cause(listener_url):
+    transport = Queue("q", listener_url, lease=1, timeout=1)._transport
+    transport.nodes[0].known_info = {"features": ["results"]}
+    errors = [UnavailableError("NOT_REPLICATED", "storage is full")]
+
+    async def attempt(*_):
+        raise errors.pop() if errors else UnavailableError("TIMEOUT", "no response")
+
+    expected = "TIMEOUT: no response; before that, NOT_REPLICATED: storage is full"
+    with pytest.raises(UnavailableError, match=expected):
+        run(transport.call(Waiter(), attempt))

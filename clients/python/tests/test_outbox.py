@@ -91,6 +91,12 @@ def test_reuse_id_passes_through_the_outbox(postgres, outbox_table, topic, url):
     assert reaches(queue, "a", "waiting").data == "second"
 
 
+def test_a_missing_table_names_the_option(postgres, topic, url, caplog):
+    with psycopg.connect(postgres) as db, pytest.raises(psycopg.errors.UndefinedTable):
+        Queue(topic, url, outbox_table="missing").add(1, transaction=db)
+    assert caplog.text.count("option outbox_table") == 1
+
+
 def test_a_transaction_does_not_need_nsqd(listener_url, caplog):
     class Cursor(list):
         def execute(self, text, values):

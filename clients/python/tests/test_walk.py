@@ -9,11 +9,11 @@ import inspect
 import logging
 import math
 import pickle
-import types
 import typing
 import unittest
 from collections import abc
 from contextlib import closing
+from dataclasses import dataclass
 from datetime import date, datetime
 
 import tsq
@@ -22,6 +22,16 @@ from tsq import _runtime
 from tsq._calls import fake
 from tsq._http.waiting import run
 from tsq.testing import FakeServer
+
+
+@dataclass
+class Empty:
+    pass
+
+
+def handle(job):
+    """Unlike a lambda, it can be pickled."""
+
 
 REQUIRED = {
     "body": b"{}",
@@ -32,17 +42,22 @@ REQUIRED = {
     "detail": "why",
     "duplicate": False,
     "duration": 1,
-    "handler": lambda job: None,
+    "handler": handle,
     "id": "a",
     "jobs": [tsq.NewJob(1)],
+    "messages": [1],
+    "model": Empty,
     "name": "mail",
     "progress": 1,
     "queue": "mail",
     "reason": "dead",
+    "schedule": tsq.Schedule(1, every=60),
+    "schedules": [],
     "status": "added",
     "topic": "orders",
 } | dict.fromkeys(["attempts", "completed", "due", "error", "key", "state"])
-REQUIRED |= dict.fromkeys(["dead", "delayed", "running", "waiting"], 0)
+REQUIRED |= dict.fromkeys(["dead", "delayed", "ended", "running", "total", "waiting"], 0)
+REQUIRED |= dict.fromkeys(["last", "next"]) | {"skipped": 0}
 """A valid value for each parameter without a default."""
 
 COMPANIONS = {
@@ -52,7 +67,8 @@ COMPANIONS = {
 }
 """What a parameter needs beside it."""
 
-RESULTS = (tsq.Added, tsq.FoundJob, tsq.JobCounts, tsq.JobPage)
+RESULTS = (tsq.Added, tsq.ChildCounts, tsq.FoundJob, tsq.JobCounts, tsq.JobPage)
+RESULTS += (tsq.FoundSchedule, tsq.SchedulePage)
 RECORDS = (*RESULTS, tsq.Job, tsq.Message, tsq.Reject, tsq.TsqError)
 """These only hold what the library or a test puts in them."""
 
@@ -90,7 +106,9 @@ def wrong_values(coroutine):
 
 def conforms(value, hint):
     origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
-    if origin in (typing.Union, types.UnionType):
+    if isinstance(origin, typing.TypeAliasType):
+        return conforms(value, origin.__value__[arguments])
+    if origin is typing.Union:
         return any(conforms(value, one) for one in arguments)
     if origin is typing.Literal:
         return value in arguments
@@ -142,7 +160,7 @@ class Call:
                 use(self._function()(*args, **options))
         except Exception as error:
             # A worker and a wait say these once they have accepted their arguments.
-            late = "FakeServer has no workers", "does not keep results"
+            late = "FakeServer has no workers", "does not keep results", "no such job"
             return None if any(text in str(error) for text in late) else error, warnings
         finally:
             _runtime.log.removeHandler(handler)
@@ -160,6 +178,8 @@ def use(result):
         run(result)  # With a FakeServer, no call waits.
     elif isinstance(result, tsq.NewJob):
         tsq.Queue("mail").add_bulk([result])
+    elif isinstance(result, tsq.NewMessage):
+        tsq.Client().publish_bulk("orders", [result])
     elif isinstance(result, tsq.Schedule):
         tsq.Queue("mail", schedules={"nightly": result})
 
@@ -167,13 +187,16 @@ def use(result):
 def public_calls():
     for module in tsq, tsq.testing:
         for target in (getattr(module, name) for name in module.__all__):
+            if target is tsq.Consumer:
+                continue  # Only the library creates one, and its methods take no arguments.
             if target is tsq.Outcome:
                 continue  # Its constructor and methods are those of `str`.
             if inspect.isfunction(target) or inspect.isclass(target):
                 yield Call(target)
             if inspect.isclass(target):
                 for name, _ in inspect.getmembers(target, inspect.isfunction):
-                    if not name.startswith("_"):
+                    needs_process = target is tsq.testing.Broker
+                    if not name.startswith("_") and not needs_process:
                         yield Call(target, name)
 
 

@@ -11,6 +11,7 @@ import pytest
 from support import Nsqd, get, is_running, reaches, until, working
 
 from tsq import NewJob, Postpone, Queue, Reject
+from tsq._models import read_job
 from tsq._worker.lease import Lease
 from tsq._worker.leases import Leases
 
@@ -363,3 +364,8 @@ def test_a_worker_goes_on_while_nsqd_cannot_save_and_no_confirmed_job_returns(tm
     with Nsqd(folder) as nsqd:
         (channel,) = get(f"{nsqd.url}/stats?format=json&topic=q")["topics"][0]["channels"]
     assert (channel["depth"], channel["in_flight_count"]) == (0, 0)
+
+
+def test_a_body_may_have_a_byte_order_mark():
+    received = {"id": "1", "attempts": 1, "headers": {}, "published_ms": 0}
+    assert read_job({**received, "body": '\ufeff{"to":"ann"}'}).data == {"to": "ann"}

@@ -44,11 +44,11 @@ function same(found: readonly number[], expected: readonly number[], what: strin
   assert.ok(isSame, `${what}: ${found.join(' ')}, not ${expected.join(' ')}`)
 }
 
-test('closures, columns, the reference interpreter and other parsers agree', () => {
+test('closures, columns, the reference interpreter and other parsers agree', async () => {
   let compared = 0
   const readers = { jsep: 0, mathjs: 0 }
   let evaluated = 0
-  fc.assert(
+  await fc.assert(
     fc.property(tree, (node) => {
       const text = write(node)
       const values = valuesOf(text)

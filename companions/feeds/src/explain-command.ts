@@ -71,7 +71,7 @@ function rankingOf(file: string, score: string | undefined): Ranking {
 }
 
 function isFile(word: string): boolean {
-  return word.endsWith('.json')
+  return word.toLowerCase().endsWith('.json')
 }
 
 /** A file has one activity or a list. */
@@ -81,7 +81,12 @@ function activitiesIn(file: string): [name: string, activity: Activity][] {
   return list.map((activity, index) => {
     if (!isObject(activity))
       throw new Error(`${file} must contain an activity or a list of activities`)
-    const name = path.basename(file, '.json')
+    const { time } = activity
+    if (typeof time === 'string' && Number.isNaN(toMoment(time)))
+      throw new Error(
+        `${file}: invalid time ${JSON.stringify(time)}: expected a time such as 2026-07-01T12:00:00`,
+      )
+    const name = path.parse(file).name
     const id = typeof activity['id'] === 'string' ? activity['id'] : ''
     const whole = { ...activity, id } as unknown as Activity
     return [list.length === 1 ? name : `${name}[${index}]`, whole]

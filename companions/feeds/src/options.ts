@@ -153,7 +153,7 @@ export const feedsOptions = defineOptions({
     flag: 'rank-granularity',
     default: 60_000,
     group: GROUPS,
-    doc: "round a score's current time down to a multiple of this, so that readers share scores; 0 for exact times",
+    doc: "round a score's current time up to a multiple of this, so that readers share scores; 0 for exact times",
   }),
   rankSessionMs: duration({
     flag: 'rank-session',

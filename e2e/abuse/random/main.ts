@@ -6,4 +6,4 @@ import { sendAtRandom } from './sender.ts'
 const [name, port, seed, responses] = process.argv.slice(2)
 const dialect = dialects[name as PortName]
 process.send?.(await sendAtRandom(Number(port), dialect, Number(seed), Number(responses)))
-process.disconnect()
+process.disconnect?.()

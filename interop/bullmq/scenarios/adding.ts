@@ -378,6 +378,29 @@ export const ADDING: readonly Scenario[] = [
   },
   {
     row: '`upsertJobScheduler`',
+    says: '`listSchedules`',
+    async play(side) {
+      const names = Array.from({ length: 1_001 }, (_, i) => `user:${i}`)
+      return side.call({
+        bullmq: async ({ queue }) => {
+          await Promise.all(
+            names.map((name) => queue.upsertJobScheduler(name, { every: HOUR_MS }, { data: 'a' })),
+          )
+          return queue.getJobSchedulersCount()
+        },
+        tsq: async ({ broker }) => {
+          await using queue = new Queue('many', { connection: broker })
+          await Promise.all(
+            names.map((name) => queue.schedule(name, { every: HOUR_MS, data: 'a' })),
+          )
+          return (await queue.listSchedules()).total
+        },
+      })
+    },
+    both: 1_001,
+  },
+  {
+    row: '`upsertJobScheduler`',
     says: '`schedules`',
     options: { schedules: { often: { every: 1_000, data: 'a' } } },
     async play(side) {

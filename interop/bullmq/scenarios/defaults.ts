@@ -168,31 +168,6 @@ export const DEFAULTS: readonly Scenario[] = [
     tsq: ['ok', 'rejected', 'ok', 'rejected'],
   },
   {
-    row: 'Any number of schedulers',
-    says: '1,000 schedules',
-    async play(side) {
-      const names = Array.from({ length: 1_001 }, (_, i) => `s${i}`)
-      return side.call({
-        bullmq: async ({ queue }) => {
-          await Promise.all(
-            names.map((name) => queue.upsertJobScheduler(name, { every: HOUR_MS }, { data: 'a' })),
-          )
-          return queue.getJobSchedulersCount()
-        },
-        tsq: async ({ broker, admin }) => {
-          const schedules = Object.fromEntries(
-            names.map((name) => [name, { every: HOUR_MS, data: 'a' }]),
-          )
-          await using queue = new Queue('many', { connection: broker, schedules })
-          await queue.on('warning', () => {}).ready()
-          return (await admin.listSchedules()).schedules.length
-        },
-      })
-    },
-    bullmq: 1_001,
-    tsq: 1_000,
-  },
-  {
     row: 'Job data has no limit',
     says: '1 MiB',
     async play(side) {

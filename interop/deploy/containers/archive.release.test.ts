@@ -1,4 +1,4 @@
-// Runs the archive in a root file system that has only glibc, libstdc++ and what its launchers need. The engine's network
+// Runs the archive in a root file system that has only glibc, libstdc++, libatomic and what its launchers need. The engine's network
 // has no route outside.
 
 import assert from 'node:assert/strict'
@@ -26,7 +26,9 @@ const UNPACK = `
   tar -xzf "$1" -C "$0${FOLDER}" --strip-components=1
   cp /bin/dash "$0/bin/sh"
   cp "$(command -v readlink)" "$0/bin"
-  libraries=$(ldd "$0${FOLDER}/lib/node" | grep -o '/[^ ]*\\.so[^ ]*')
+  # Without its cache, the loader lists the system's libraries, and not those of a compiler in another folder.
+  loader=$(ldd /bin/dash | grep -o '/[^ ]*/ld-[^ ]*')
+  libraries=$($loader --inhibit-cache --list "$0${FOLDER}/lib/node" | grep -o '/[^ ]*\\.so[^ ]*')
   # The native addons also need this part of glibc.
   cp --parents $libraries $(echo "$libraries" | sed -n 's/libc.so.6$/librt.so.1/p') "$0"`
 /** A program, because the browser must be in the engine's network. */
@@ -105,6 +107,13 @@ test('the archive without Node, npm or a network', async (t) => {
       await engine.podman(...inRoot('--detach', '--name=up'), 'tsq', 'up')
       await engine.shows(['podman', 'logs', 'up'], /publish: +tsq pub/)
       await followManual(engine, `'${root}${FOLDER}/bin/tsq'`)
+      await engine.podman(
+        'exec',
+        'up',
+        'sh',
+        '-ec',
+        'tsq topic create greetings; tsq channel create greetings demo',
+      )
       await engine.run(process.execPath, '--input-type=module', '--eval', OPEN_PAGE)
       await stops(engine, 'up')
     }),

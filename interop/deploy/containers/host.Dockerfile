@@ -1,8 +1,8 @@
 # A plain machine, with what docs/guides/run/machines.md requires and nothing of tsq.
 
-FROM node:24-slim
+FROM node:26-slim
 RUN apt-get update \
- && apt-get install -y --no-install-recommends systemd systemd-sysv openssh-server openssh-client openssl \
+ && apt-get install -y --no-install-recommends systemd systemd-sysv openssh-server openssh-client openssl libatomic1 \
  && rm -rf /var/lib/apt/lists/* \
  && systemctl mask systemd-sysctl systemd-binfmt systemd-modules-load proc-sys-fs-binfmt_misc.automount getty.target \
  && : >/etc/machine-id

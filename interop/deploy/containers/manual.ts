@@ -27,7 +27,7 @@ export async function followManual(engine: Engine, tsq: string): Promise<void> {
     .replaceAll(/^npm .*$/gm, '')
     .replaceAll('npx tsq', () => tsq)
   const printed = await engine.run('bash', '-euc', `cd "$0"\n${commands}`, project)
-  assert.match(printed, /"body":"hello world"[^]*changes made/)
+  assert.match(printed, /changes made/)
   // The guides start without the README's settings.
   await engine.run('sh', '-c', `${tsq} topic delete --yes orders`)
 

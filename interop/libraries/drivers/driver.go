@@ -63,7 +63,8 @@ type command struct {
 	DelayMs            *time.Duration
 	MaxRunTimeMs       time.Duration
 	Replace            any
-	Jobs               []command
+	Jobs, Children     []command
+	Cron               string
 	AtMs               int64
 	IDs                []string
 	WaitMs             time.Duration
@@ -155,6 +156,9 @@ func (c command) options() *tsq.AddOptions {
 	if c.AtMs != 0 {
 		options.At = time.UnixMilli(c.AtMs)
 	}
+	for _, child := range c.Children {
+		options.Children = append(options.Children, tsq.Child{Data: child.data(), Options: *child.options()})
+	}
 	options.Replace = map[any]tsq.Replace{true: tsq.ReplaceWaiting, "after": tsq.ReplaceAfterRun}[c.Replace]
 	return &options
 }
@@ -236,6 +240,15 @@ func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c c
 		return queue.Drop(ctx, c.ID)
 	case "update":
 		return queue.Update(ctx, c.ID, c.changes())
+	case "children":
+		children, err := queue.Children(ctx, c.ID)
+		return describeAll(children), err
+	case "schedule":
+		return queue.Schedule(ctx, c.ID, tsq.Schedule{Cron: c.Cron, Data: c.data(), Missed: "all"})
+	case "unschedule":
+		return queue.Unschedule(ctx, c.ID)
+	case "listSchedules":
+		return scheduleIDs(ctx, queue)
 	case "counts":
 		n, err := queue.Counts(ctx)
 		return object{"waiting": n.Waiting, "delayed": n.Delayed, "running": n.Running, "dead": n.Dead, "finished": n.Finished}, err
@@ -286,25 +299,45 @@ func list(ctx context.Context, queue *tsq.Queue[any], options *tsq.ListOptions) 
 	if err != nil {
 		return nil, err
 	}
-	jobs := make([]object, len(page.Jobs))
-	for i, job := range page.Jobs {
-		jobs[i] = describe(job)
-	}
-	result := object{"jobs": jobs, "next": nil, "complete": page.Complete}
+	result := object{"jobs": describeAll(page.Jobs), "next": nil, "complete": page.Complete}
 	if page.Next != "" {
 		result["next"] = page.Next
 	}
 	return result, nil
 }
 
-func describe(job *tsq.FoundJob[any]) object {
+func scheduleIDs(ctx context.Context, queue *tsq.Queue[any]) ([]string, error) {
+	page, err := queue.ListSchedules(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	ids := make([]string, len(page.Schedules))
+	for i, schedule := range page.Schedules {
+		ids[i] = schedule.ID
+	}
+	return ids, nil
+}
+
+func describeAll[T any](jobs []*tsq.FoundJob[T]) []object {
+	all := make([]object, len(jobs))
+	for i, job := range jobs {
+		all[i] = describe(job)
+	}
+	return all
+}
+
+func describe[T any](job *tsq.FoundJob[T]) object {
 	if job == nil {
 		return nil
+	}
+	var children object
+	if job.Children != nil {
+		children = object{"total": job.Children.Total, "ended": job.Children.Ended}
 	}
 	return object{
 		"id": job.ID, "state": job.State, "completed": job.Completed, "data": job.Data, "name": job.Name, "key": job.Key,
 		"priority": job.Priority, "attempts": job.Attempts, "due": job.Due.UnixMilli(), "error": job.Error, "running": describe(job.Running),
-		"result": job.Result, "progress": job.Progress, "stopping": job.Stopping,
+		"result": job.Result, "progress": job.Progress, "stopping": job.Stopping, "children": children, "parent": job.Parent,
 	}
 }
 
@@ -315,7 +348,7 @@ func serve(ctx context.Context, client *tsq.Client) {
 		check(input.Decode(&c))
 		value, err := perform(ctx, client, queue, c)
 		reply := object{"value": value}
-		if e := (*tsq.Error)(nil); errors.As(err, &e) {
+		if e, ok := errors.AsType[*tsq.Error](err); ok {
 			reply = object{"code": e.Code, "isUnavailable": errors.Is(err, tsq.ErrUnavailable), "message": e.Error()}
 		} else {
 			check(err)

@@ -9,7 +9,7 @@ import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from series import measure
@@ -23,8 +23,10 @@ def with_times(given: dict[str, Any]) -> dict[str, Any]:
             given[option] = timedelta(milliseconds=given.pop(field))
     if "reuseId" in given:
         given["reuse_id"] = given.pop("reuseId")
+    if "children" in given:
+        given["children"] = [tsq.NewJob(**with_times(one)) for one in given["children"]]
     if "atMs" in given:
-        given["delay"] = datetime.fromtimestamp(given.pop("atMs") / 1000, timezone.utc)
+        given["delay"] = datetime.fromtimestamp(given.pop("atMs") / 1000, UTC)
     return given
 
 
@@ -152,7 +154,8 @@ def describe_job(job: tsq.FoundJob | None) -> object:
         for name, value in vars(job).items()
         if isinstance(value, datetime)
     }
-    return vars(job) | times | {"running": describe_job(job.running)}
+    children = job.children and vars(job.children)
+    return vars(job) | times | {"running": describe_job(job.running), "children": children}
 
 
 def wait_for(id: str, seconds: float | None = None) -> object:
@@ -219,6 +222,15 @@ def perform(call: str, **given: Any) -> object:
         return [describe(*pair) for pair in zip(results, given["jobs"], strict=True)]
     if call in ("cancel", "promote", "retry", "rerun", "drop", "update", "pause", "resume"):
         return result_of(getattr(queue, call)(**given))
+    if call == "children":
+        return [describe_job(job) for job in result_of(queue.children_of(**given))]
+    if call == "schedule":
+        schedule = tsq.Schedule(given["data"], cron=given["cron"], missed="all")
+        return result_of(queue.schedule(given["id"], schedule))
+    if call == "unschedule":
+        return "removed" if result_of(queue.unschedule(**given)) else "not_found"
+    if call == "listSchedules":
+        return [one.id for one in result_of(queue.list_schedules()).schedules]
     if call == "counts":
         return vars(result_of(queue.counts())) | {"records_since": None}
     if call == "isPaused":
@@ -236,7 +248,8 @@ def perform(call: str, **given: Any) -> object:
     if call == "declare":
         return result_of(client.declare(topic, **given))
     if call == "publish":
-        return result_of(client.publish(topic, bytes.fromhex(given.pop("hex")), **given))
+        result_of(client.publish(topic, bytes.fromhex(given.pop("hex")), **given))
+        return None
     return describe_job(result_of(queue.find(**given)))
 
 

@@ -16,7 +16,7 @@ func waitFor(ctx context.Context, queue *tsq.Queue[any], id string, limit time.D
 		defer cancel()
 	}
 	result, err := tsq.ResultOf[any](ctx, queue, id)
-	if e := (*tsq.ResultError)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*tsq.ResultError](err); ok {
 		return object{"reason": e.Reason}, nil
 	}
 	return object{"result": result}, err
@@ -26,11 +26,9 @@ func waitForAll(ctx context.Context, queue *tsq.Queue[any], ids []string) ([]obj
 	results, errs := make([]object, len(ids)), make([]error, len(ids))
 	var waits sync.WaitGroup
 	for i, id := range ids {
-		waits.Add(1)
-		go func() {
-			defer waits.Done()
+		waits.Go(func() {
 			results[i], errs[i] = waitFor(ctx, queue, id, 0)
-		}()
+		})
 	}
 	waits.Wait()
 	return results, errors.Join(errs...)

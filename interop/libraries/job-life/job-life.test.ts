@@ -21,7 +21,7 @@ function rowsOf(page: string, heading: string): string[] {
 test("every row of the manual's tables has a case", () => {
   const promised = [
     ...rowsOf('guarantees.md', 'Running jobs'),
-    ...rowsOf('guides/build/job-failures.md', 'What uses an attempt'),
+    ...rowsOf('guides/build/retries.md', 'What uses an attempt'),
   ]
   assert.deepEqual(new Set(CASES.flatMap(({ rows }) => rows)), new Set(promised))
 })

@@ -4,6 +4,7 @@
 // more consumer uses discovery. Every consumer has its own channel, and every partition has a key on
 // each machine.
 
+import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { type ClientEvent, until } from '@tsq/testing'
@@ -98,8 +99,11 @@ export class Workload {
 
   async startDiscovery(): Promise<void> {
     const name = 'discovery'
+    // pynsq sends no secret with a lookup, so the guide writes the secret into each address.
+    const login =
+      this.#libraryOf(name) === 'pynsq' ? `${readFileSync('app/secret', 'utf8').trim()}@` : ''
     const urls = Object.values(this.#options.roles).map(
-      ({ host }) => `https://${host}:${PORTS.https}`,
+      ({ host }) => `https://${login}${host}:${PORTS.https}`,
     )
     await this.#startClient(name, [urls.join()])
     this.consumers.push({ name, reconnectMs: RECONNECT_MS[this.#libraryOf(name)].discovery })

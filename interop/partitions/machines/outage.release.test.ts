@@ -29,7 +29,7 @@ test('all machines stop and return, and then all stop and two return', (t) =>
 test("one disk is left, and the guide's steps restore the cluster", (t) =>
   Site.run(t, async (site) => {
     const [, b, c] = site.machines
-    const [, section] = guides.readGuide('run/replication.md').split('## Two disks are lost')
+    const [, section] = guides.readGuide('run/administration.md').split('## Two disks are lost')
     const [copy, check] = guides.blocksIn(section!)
     const invoices = await fillAndSwitchOff(site)
     b.replaceDisk()

@@ -1,7 +1,7 @@
 // An application that adds jobs to two queues in PostgreSQL transactions. Two processes with a
 // `Queue` run those of `jobs`, and workers in Python and Go run those of `mail`, through HAProxy.
 // Programs in those languages add mail too, and all libraries find and cancel jobs.
-// Two more consume the filtered channels of the NSQ clients' topic.
+// Two more consume the filtered channels of the NSQ clients' topic. A third queue is in reports.ts.
 
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -24,6 +24,7 @@ import { logTo } from '../log.ts'
 import { Calls, drivenLibrary, type Library, nodeLibrary } from './calls.ts'
 import { BALANCER_URL, enableAllMachines, prepareHaproxy } from './haproxy.ts'
 import { MAIL_NAME, queueOptions } from './queue-options.ts'
+import { Reports } from './reports.ts'
 import type { FilteredChannel } from '../verdict/filters.ts'
 import { isDone, isOwed, type Job, type Kind, type Run } from '../verdict/record.ts'
 
@@ -79,6 +80,7 @@ export class Application {
   /** The jobs that were acknowledged or rolled back. */
   readonly known: Job[] = []
   readonly calls = new Calls()
+  readonly reports = new Reports()
   readonly node = nodeLibrary(({ key }) => (key.startsWith('mail') ? this.#mail : this.#queue))
   readonly #options: ApplicationOptions
   readonly #db: Pool
@@ -119,6 +121,8 @@ export class Application {
   upgrade(): void {
     this.#isUpgraded = true
     this.#startMail()
+    void this.reports.connect(queueOptions(this.#onlyHost).connection)
+    void this.reports.keepAsking(this.#options.randomFor('reports'), this.#stopping.signal)
   }
 
   /** Connects to all machines. The workers of `jobs` do so from their next start. */
@@ -129,6 +133,7 @@ export class Application {
     await Promise.all([queue.ready(), mail.ready()])
     this.#queue = queue
     this.#mail = mail
+    await this.reports.connect(queueOptions(undefined).connection)
     await enableAllMachines()
     for (const name of RELAYS) {
       await this.stop(name, 'SIGTERM')

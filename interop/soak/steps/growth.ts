@@ -19,6 +19,7 @@ import { CHANNELS } from '../../partitions/limping/workload.ts'
 import { TOPIC } from '../../partitions/topic.ts'
 import { WORKERS } from '../application/application.ts'
 import { HTTP_CHANNEL, HTTP_TOPICS } from '../application/http-clients.ts'
+import { REPORTS } from '../application/reports.ts'
 import type { Archive } from '../archive.ts'
 import { RECOVERY, type Stage } from '../stage.ts'
 import { LOCAL_TOPIC, PARTITIONED_TOPIC } from '../verdict/record.ts'
@@ -29,7 +30,7 @@ import { deployWorker, restart } from './operations.ts'
 
 const SETTINGS = { order_by: 'json:/customer', dedupe_by: 'json:/id', dedupe_for: '1h' }
 /** All topics but the local one. */
-const REPLICATED_TOPICS = [TOPIC, 'jobs', 'mail', PARTITIONED_TOPIC]
+const REPLICATED_TOPICS = [TOPIC, 'jobs', 'mail', REPORTS, PARTITIONED_TOPIC]
 
 /** Writes the cluster's folder. An operator adds an option to its nsqd.extra.cfg, and repeats the command. */
 export async function prepareCluster({ clusterFolder, usesNames }: SiteOptions): Promise<void> {

@@ -66,14 +66,14 @@ export async function django(): Promise<Application> {
       await press(page, 'History', 'link')
       await page.goto(`/admin/shop/product/?q=${user}`)
       await press(page, `${user}-lamp`, 'link')
-      await press(page, 'Delete', 'link')
+      await press(page, 'Delete')
       await press(page, 'Yes, I’m sure')
       await page
         .getByRole('row', { name: `${user}-sofa` })
         .getByRole('checkbox')
         .check()
       await page.selectOption('[name=action]', 'delete_selected')
-      await press(page, 'Go')
+      await press(page, 'Run')
       await press(page, 'Yes, I’m sure')
       await press(page, 'Log out')
     },

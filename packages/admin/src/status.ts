@@ -21,6 +21,7 @@ import { lookupdTraces } from './lookupd-traces.ts'
 import { httpAddressOf } from './node-info.ts'
 import { tooOldAmong } from './oldest-release.ts'
 import { otherNodes } from './other-nodes.ts'
+import { withoutHosts } from './replaced-hosts.ts'
 import { readAs } from './responses/fields.ts'
 import { DIAGNOSIS } from './responses/stats/diagnosis.ts'
 import { Survey } from './survey.ts'
@@ -38,6 +39,8 @@ export interface StatusOptions extends Pick<ApiOptions, 'tls'> {
   readonly nsqdSecret: string
   /** After how long a topic without a channel is an error. By default never. */
   readonly maxUnconsumedMs?: number
+  /** The hosts of machines that have been replaced at another address. Links to them are not judged. */
+  readonly replacedHosts?: readonly string[]
 }
 
 export interface ClusterStatus {
@@ -59,7 +62,13 @@ export interface ClusterStatus {
  * @throws {AdminError} `NO_CLUSTER` if none is given and this machine has none, `NOT_SUPPORTED` if a node is too old.
  */
 export async function clusterStatus(options: StatusOptions): Promise<ClusterStatus> {
-  const { servers, isWholeCluster, maxUnconsumedMs = Infinity, ...login } = options
+  const {
+    servers,
+    isWholeCluster,
+    maxUnconsumedMs = Infinity,
+    replacedHosts = [],
+    ...login
+  } = options
   const common = { ...login, lookupds: servers?.lookupds, quotesErrors: true }
   const api = new Api({ ...common, requestTimeoutMs: REQUEST_TIMEOUT_MS })
   const patientApi = new Api({ ...common, requestTimeoutMs: DIAGNOSIS_TIMEOUT_MS })
@@ -77,7 +86,7 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
       lookupds.length > 0
         ? await otherNodes(api, registered, nsqds)
         : { others: [...new Set(nsqds)], unlisted: [] }
-    const reports = new Reports(survey, patientApi, [...traces.departed.keys()])
+    const reports = new Reports(survey, patientApi, [...traces.departed.keys()], replacedHosts)
     await reports.ask([...registered, ...others])
     if (isWholeCluster || servers === undefined || lookupds.length > 0)
       await reports.askPeers(new Survey(api))
@@ -174,9 +183,16 @@ class Reports {
   readonly #diagnoses: Promise<void>[] = []
   readonly #undiagnosed = new Map<string, string>()
   readonly #departed: readonly string[]
+  readonly #replacedHosts: readonly string[]
 
   /** @param departed the nodes that discovery knows to have left. */
-  constructor(survey: Survey, patientApi: Api, departed: readonly string[]) {
+  constructor(
+    survey: Survey,
+    patientApi: Api,
+    departed: readonly string[],
+    replacedHosts: readonly string[],
+  ) {
+    this.#replacedHosts = replacedHosts
     this.#departed = departed
     this.#survey = survey
     this.#patientApi = patientApi
@@ -227,7 +243,9 @@ class Reports {
   }
 
   get #reports(): NodeReport[] {
-    return [...this.#nodes.keys()].toSorted().map((address) => this.#nodes.get(address)!.report)
+    return [...this.#nodes.keys()]
+      .toSorted()
+      .map((address) => withoutHosts(this.#nodes.get(address)!.report, this.#replacedHosts))
   }
 
   /** The nodes that other findings report as stopped or down. */

@@ -89,6 +89,8 @@ export class Broker implements TopicHost {
   readonly mounts = new Set<Mount>()
   watcher: TopicWatcher | undefined
   catalog: CatalogHooks | undefined
+  /** Called when a log of a topic has got its `schedules`, or has been opened with them. */
+  onSchedules: ((topic: Topic) => void) | undefined
   /** Opens the route on which one holder's leases reach the logs that other nodes serve. */
   leaseRoute:
     | ((topic: Topic, channel: Channel, sender: HoldingSender) => LeaseRoute | undefined)
@@ -354,6 +356,10 @@ export class Broker implements TopicHost {
     return this.find(name)?.parts
   }
 
+  sourceOfRecords(name: TopicName): Topic | undefined {
+    return sourceOfDeadLetters(this, name)?.topic
+  }
+
   #create(name: TopicName, hostRefusal: PublishFailure | undefined, isUnlisted = false): Topic {
     if (hostRefusal !== undefined) throw hostRefusal
     const refusal = this.#whyClosed(name)
@@ -411,6 +417,7 @@ export class Broker implements TopicHost {
     this.#topics.set(topic.name, topic)
     this.#sorted.splice(this.#indexOf(topic.name), 0, topic)
     passDeadLimits(this, topic)
+    if (topic.own.schedules !== undefined) this.onSchedules?.(topic)
     return topic
   }
 
@@ -459,6 +466,11 @@ export class Broker implements TopicHost {
   }
 
   // ---- Callbacks from topics ------------------------------------------------------------------------------------
+
+  schedulesOpened(name: TopicName): void {
+    const topic = this.find(name)
+    if (topic !== undefined) this.onSchedules?.(topic)
+  }
 
   topicListed(topic: Topic): void {
     this.watcher?.topicCreated(topic)

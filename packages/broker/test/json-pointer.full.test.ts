@@ -68,7 +68,7 @@ function canonical(json: string) {
   return Buffer.from(value.bytes.subarray(value.start, value.end)).toString('latin1')
 }
 
-test('spellings of one value are equal, and different values are not', () => {
+test('spellings of one value are equal, and different values are not', async () => {
   const groups = [
     ['"a/é"', '"a\\/\\u00e9"', '"a/\\u00E9"'],
     ['"\\ud800"'],
@@ -88,7 +88,7 @@ test('spellings of one value are equal, and different values are not', () => {
   ]
   for (const group of groups) assert.equal(new Set(group.map(canonical)).size, 1, group[0])
   assert.equal(new Set(groups.flat().map(canonical)).size, groups.length)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary' }), (text) => {
       const escaped = text.replace(
         /[^]/g,
@@ -98,7 +98,7 @@ test('spellings of one value are equal, and different values are not', () => {
       assert.deepEqual([JSON.stringify(text), `"${escaped}"`].map(canonical), [expected, expected])
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (number) => {
       assert.equal(canonical(number.toExponential()), canonical(String(number)))
       assert.equal(Number(canonical(String(number))), number + 0)

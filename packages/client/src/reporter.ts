@@ -22,7 +22,7 @@ export class Reporter<Events extends Record<keyof Events, unknown[]>> {
 
   /** @param emitter created with `captureRejections`, so that async listeners are covered too. */
   constructor(emitter: EventEmitter<Events>, logger: Logger = silentLogger) {
-    this.#emitter = emitter as unknown as EventEmitter
+    this.#emitter = emitter
     this.logger = logger === silentLogger ? logger : this.#guard(logger)
     Object.defineProperty(emitter, EventEmitter.captureRejectionSymbol, {
       value: (thrown: unknown, event: string) => this.#onListenerError(thrown, event),

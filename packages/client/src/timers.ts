@@ -30,7 +30,6 @@ export class Ticker {
   #wallMs = Date.now()
   #pausesAtTick = 0
   #hasSkipped = false
-  #isStopped = false
 
   constructor(intervalMs: number, listener: TickListener = {}) {
     this.#intervalMs = intervalMs
@@ -64,13 +63,10 @@ export class Ticker {
   }
 
   stop(): void {
-    this.#isStopped = true
     clearInterval(this.#timer)
   }
 
   #tick(): void {
-    // The mock timers of Node 20 cannot clear an interval from its own callback.
-    if (this.#isStopped) return
     this.check()
     this.#hasSkipped = !this.#hasSkipped && this.pauses !== this.#pausesAtTick
     this.#pausesAtTick = this.pauses

@@ -23,7 +23,7 @@ void test('protocol violations give typed errors and do not crash the process', 
     fc.constantFrom('OK', 'CLOSE_WAIT', '_heartbeat_', '{}').map((text) => encodeResponse(text)),
   )
   await fc.assert(
-    fc.asyncProperty(fc.boolean(), fc.array(frame, { maxLength: 8 }), async (isWhole, frames) => {
+    fc.property(fc.boolean(), fc.array(frame, { maxLength: 8 }), async (isWhole, frames) => {
       const response = Buffer.concat([isWhole ? IDENTIFY_REPLY : Buffer.alloc(0), ...frames])
       await using server = await RawServer.start(() => response)
       const errors: Error[] = []

@@ -26,8 +26,6 @@ export async function refused(
   await producer.publishMany('t', 'text')
   // @ts-expect-error -- a delay is needed
   await producer.publishDeferred('t', 'text')
-  // @ts-expect-error -- no such event
-  consumer.on('mesage', () => {})
   // @ts-expect-error -- the second argument is the message
   consumer.on('handlerError', (_error: Error, _message: string) => {})
   // @ts-expect-error -- set by the library

@@ -50,3 +50,4 @@ export { explainMissingLibrary, natsOptionsOf } from './replication/connecting.t
 export { listOf, replicationOptions, replicationRules } from './replication/options.ts'
 export { replicationLines, replicationSnapshot } from './replication/stats.ts'
 export type { ReplicationView } from './replication/stats.ts'
+export { STRANDED_MARK } from './replication/stream/replica-streams.ts'

@@ -58,6 +58,8 @@ export type { FastPathCounts, HttpServerOptions } from './http/server/server.ts'
 export { HttpClient, NSQD_CHALLENGE } from './http/client/client.ts'
 export { getOnce } from './http/client/get-once.ts'
 export type { HttpResponse } from './http/client/client.ts'
+export { bodyText } from './http/body-text.ts'
+export { invalidEscapesIn } from './http/query.ts'
 export { headerText } from './http/header-text.ts'
 export {
   addressesIn,
@@ -124,6 +126,7 @@ export { hashPassword, isPassword, MAX_PASSWORD_BYTES, parsePasswordHash } from 
 export type { PasswordHash } from './password.ts'
 export { strftime, unknownTimeCode } from './strftime.ts'
 
+export { type BodyReader, FREE_BODY_BYTES } from './net/body-budget.ts'
 export { ConnectionMemory, connectionBytesOption } from './net/connection-memory.ts'
 export type { MemoryHolder } from './net/connection-memory.ts'
 export { descriptorOf, writeGathered } from './net/direct-write.ts'
@@ -140,7 +143,14 @@ export {
   withTimeout,
 } from './timers.ts'
 export type { Timers } from './timers.ts'
-export { readSecretFile, readTextFile } from './files/text-file.ts'
+export {
+  MAX_TEXT_FILE_BYTES,
+  readNamedTextFile,
+  readSecretFile,
+  readTextFile,
+} from './files/text-file.ts'
+export { decodeLines, decodeText, isMarkedUtf16, TextError } from './text.ts'
+export { memoryBytes } from './process/memory.ts'
 export { makeFolder } from './files/make-folder.ts'
 export { nsqdSecretOption, readNsqdSecret } from './files/nsqd-secret.ts'
 export { connectionOption, type ConnectionUse } from './connection/option.ts'

@@ -84,9 +84,5 @@ export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
 /** A signal that aborts with a `TimeoutError` after this time, or earlier if `signal` does. */
 export function timeoutSignal(ms: number, signal?: AbortSignal): AbortSignal {
   const timeout = AbortSignal.timeout(Math.min(Math.ceil(ms), MAX_TIMER_MS))
-  if (signal === undefined) return timeout
-  // On Node 20, `AbortSignal.any` does not keep its sources alive. Without a listener, the timeout
-  // would be garbage-collected and never fire.
-  timeout.addEventListener('abort', () => {}, { once: true })
-  return AbortSignal.any([timeout, signal])
+  return signal === undefined ? timeout : AbortSignal.any([timeout, signal])
 }

@@ -126,7 +126,7 @@ void suite('an expression of an auth server', () => {
     assert.equal(matches(`(a?){500}${'a'.repeat(63)}b`, name), true)
   })
 
-  void test('matches what the same JavaScript expression matches as a whole', () => {
+  void test('matches what the same JavaScript expression matches as a whole', async () => {
     const leaf = fc.constantFrom(
       'a',
       'b',
@@ -154,7 +154,7 @@ void suite('an expression of an auth server', () => {
       ),
     }))
     const names = fc.string({ unit: fc.constantFrom('a', 'b', 'A', '-', '1'), maxLength: 6 })
-    fc.assert(
+    await fc.assert(
       fc.property(tree, names, (expression, name) => {
         const theirs = new RegExp(`^(?:${expression})$`).test(name)
         assert.equal(matches(expression, name), theirs, expression)
@@ -181,12 +181,12 @@ void suite('an expression of an auth server', () => {
     assert.ok(!new Pattern('^b').occursIn('ab'))
   })
 
-  void test('either compiles or is refused, for any input', () => {
+  void test('either compiles or is refused, for any input', async () => {
     const text = fc.string({
       unit: fc.constantFrom(...String.raw`ab(){}[]|*+?^$.\-:,<>P=!idsw09xz#_`.split('')),
       maxLength: 30,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(text, (expression) => {
         try {
           matches(expression, 'ab')

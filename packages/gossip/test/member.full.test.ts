@@ -127,3 +127,16 @@ void test('the directory has the other nodes as soon as a node has joined', asyn
     [1, 2],
   )
 })
+
+void test('a shutdown gives its farewell 1 s, and goes on without it', async (t) => {
+  const member = makeMember(t)
+  await member.start(aboutNode(), () => new Map())
+  const leave = t.mock.method(Memberlist.prototype, 'leave', () =>
+    Promise.reject(new Error('late')),
+  )
+  await member.close()
+  assert.deepEqual(
+    leave.mock.calls.map((call) => call.arguments),
+    [[{ timeoutMs: 1_000 }]],
+  )
+})

@@ -4,6 +4,10 @@
 // in NSQ; times are milliseconds since 1970, rates are per second.
 
 import type { NodeFeatures, Replication } from '@tsq/admin'
+import type { Outcome, Preview } from '@tsq/admin/changes'
+
+/** A change's method and body at `/api/preview/…` in place of `/api/…` return its preview. */
+export type { Outcome, Preview }
 
 /** Each role includes the permissions of those before it. */
 export type Role = 'viewer' | 'operator' | 'admin'
@@ -160,6 +164,20 @@ export interface NodeProblem {
   readonly since: number
 }
 
+/** `GET /api/summary/absent`: the nodes that all figures lack. */
+export interface Absences {
+  readonly nodes: readonly Absence[]
+}
+
+export interface Absence {
+  readonly node: string
+  readonly reason: string
+  /** Null if only the other nodes know of it. */
+  readonly since: number | null
+  /** Whether discovery remembers it as departed, until `tsq forget`. */
+  readonly has_left: boolean
+}
+
 export interface Warning {
   /** `done`: a problem has been resolved. */
   readonly level: 'warning' | 'error' | 'done'
@@ -235,6 +253,7 @@ export interface FilterEffect {
 export interface ActionResult {
   readonly message: string
   readonly results: readonly NodeResult[]
+  readonly outcome: Outcome
   /** Settings that were accepted but may be mistakes. */
   readonly warnings?: readonly string[]
 }
@@ -248,6 +267,7 @@ export interface BulkRequest {
 
 export interface BulkResult {
   readonly message: string
+  readonly outcome: Outcome
   readonly targets: readonly (ActionResult & {
     readonly topic: string
     readonly channel?: string
@@ -273,6 +293,8 @@ export type CancelRequest = {
   readonly topic: string
   /** The nsqd that is meant if several have the message id. Not for `GET /api/message`. */
   readonly node?: string
+  /** For a cancellation: also stop the job if it is running. */
+  readonly running?: boolean
 } & ({ readonly id: string } | { readonly publish_id: string })
 
 /** `POST /api/promote`: ends the delay of a deferred message, in one channel or in all. */
@@ -285,6 +307,8 @@ export interface ReplaceRequest {
   readonly body: string
   readonly defer_ms?: number
   readonly key?: string
+  /** Replaces only the pending message with this message id. It keeps its key, its headers and by default its due time. */
+  readonly if_id?: string
 }
 
 export interface CancelResult extends ActionResult {
@@ -294,6 +318,8 @@ export interface CancelResult extends ActionResult {
   readonly late: readonly string[]
   /** The message id of the earlier job with this id, if the cancelled one was waiting for it. Its run goes on. */
   readonly running?: string
+  /** With `running` in the request: the channels in which the handler is told to stop. */
+  readonly stopping?: readonly string[]
 }
 
 /** `GET /api/features?topic=`: the tsq extensions that each node of a topic supports. */
@@ -435,6 +461,8 @@ export interface DeadRequest extends DeadChoice {
   readonly limit?: number
   /** Only those of the messages that were published with this id. */
   readonly publish_id?: string
+  /** Only those of one group of `GET /api/dead/groups`. */
+  readonly error?: string
   /** Only these, at most 100. */
   readonly letters?: readonly { readonly node: string; readonly id: string }[]
 }
@@ -498,6 +526,8 @@ export interface ScheduleRequest {
   readonly max_run_time?: string | undefined
   /** With false, an existing schedule of this name is an error. */
   readonly replace?: boolean | undefined
+  /** The `revision` that was edited. The request is refused if the schedule has another, or is gone. */
+  readonly if_revision?: string | undefined
   readonly cron?: string | undefined
   readonly zone?: string | undefined
   readonly every?: string | undefined
@@ -510,6 +540,10 @@ export interface ScheduleRow extends ScheduleRequest {
   readonly name: string
   readonly paused: boolean
   readonly configured: boolean
+  /** Present if an application declares it. */
+  readonly declared?: true | undefined
+  /** Changes with the definition. Not in listings. */
+  readonly revision?: string
   readonly replicated: boolean
   readonly owner?: string | undefined
   readonly next: readonly number[]
@@ -537,6 +571,10 @@ export interface AuditEntry {
   readonly node?: string
   readonly ok: boolean
   readonly message: string
+  /** The arguments, with which `message` begins. */
+  readonly detail?: string
+  /** As in the response. Only for a change to the cluster. */
+  readonly outcome?: Outcome
 }
 
 export interface AuditLog {

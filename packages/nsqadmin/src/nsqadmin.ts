@@ -13,6 +13,7 @@ import {
 
 import { Actions } from './actions/actions.ts'
 import { Audit } from './actions/audit.ts'
+import { departures } from './actions/cluster-admin.ts'
 import { Notifier } from './actions/notifier.ts'
 import { Gatekeeper } from './auth/gatekeeper.ts'
 import { History } from './history/history.ts'
@@ -96,6 +97,7 @@ export class Nsqadmin implements AsyncDisposable {
       cluster: this.cluster,
       history: this.history,
       intervalMs: options.sampleIntervalMs,
+      departures: () => departures(this.cluster, this.sampler),
       logger,
     })
     this.actions = new Actions(this.audit, this.notifier, () => this.sampler.refreshSoon())

@@ -2,6 +2,9 @@
 //
 // A queue is a channel that an application has declared, as `Queue` does.
 
+import type { DeadGroups } from '@tsq/admin/changes'
+import type { ChildCounts, JobView, SchedulePageView } from '@tsq/protocol'
+
 import type { MessageState, PeekedMessage } from './api.ts'
 
 export type JobState = MessageState | 'finished' | 'dead'
@@ -48,6 +51,8 @@ export interface QueueSummaries {
 export interface JobFacts {
   readonly state: JobState
   readonly publish_id?: string | undefined
+  /** Present for a parent. In a list, only while it waits for them. */
+  readonly children?: ChildCounts | undefined
   /** How a finished job has ended: `completed`, or the reason for its removal. */
   readonly outcome?: string | undefined
   readonly added?: number | undefined
@@ -68,7 +73,7 @@ export interface JobFacts {
 /** A message, a dead letter or a finished job's record. `id` is that of the message in each case. */
 export interface ListedJob extends Omit<PeekedMessage, 'state'>, JobFacts {}
 
-/** `GET /api/messages?topic=&channel=[&state=][&where=][&name=][&limit=][&after=]` */
+/** `GET /api/messages?topic=&channel=[&state=][&where=][&name=][&search=][&error=][&limit=][&after=]` */
 export interface JobPage {
   /** Oldest first, except that finished jobs are newest first. */
   readonly messages: readonly ListedJob[]
@@ -113,6 +118,8 @@ export interface JobDetail extends JobFacts {
   readonly result_error?: string | undefined
   /** The earlier job with this id, for whose run this one waits. `id` is its message id. */
   readonly running?: { readonly id: string; readonly client?: string | undefined } | undefined
+  /** The id of a child's parent. */
+  readonly parent?: string | undefined
   /** Absent if nsqd no longer has the data. */
   readonly content?:
     | Pick<PeekedMessage, 'headers' | 'body_base64' | 'body_bytes' | 'truncated'>
@@ -124,6 +131,29 @@ export interface FoundJob {
   readonly job: JobDetail | null
   /** False if a node or partition was not searched, which may have the job or a later one with its id. */
   readonly complete: boolean
+  readonly message: string
+}
+
+/** `id` is its message id, and `state` is as in a job call. */
+export type ChildJob = Pick<
+  JobView,
+  'id' | 'state' | 'name' | 'error' | 'result_json' | 'progress_json'
+>
+
+/** `GET /api/children?topic=&channel=&id=[&node=][&after=]`, with the parent's message id. */
+export interface ChildPage {
+  readonly children: readonly ChildJob[]
+  readonly next?: string | undefined
+  readonly message: string
+}
+
+/** `GET /api/dead/groups?topic=&channel=[&where=]` */
+export interface DeadGroupList extends DeadGroups {
+  readonly message: string
+}
+
+/** `GET /api/queue-schedules?topic=[&prefix=][&after=]` */
+export interface QueueSchedules extends SchedulePageView {
   readonly message: string
 }
 

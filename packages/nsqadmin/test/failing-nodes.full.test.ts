@@ -5,7 +5,7 @@ import { suite, test } from 'node:test'
 
 import { until } from '@tsq/testing'
 
-import { TestAdmin, startWithCluster } from './support/admin.ts'
+import { NOBODY, TestAdmin, startWithCluster } from './support/admin.ts'
 import { FakeCluster, type NodeBehavior, topicName } from './support/fake-cluster.ts'
 
 const TOPIC = encodeURIComponent(topicName(0))
@@ -60,17 +60,17 @@ void suite('a cluster with failing servers', () => {
   void test('one nsqlookupd is down: a warning; all are down: 502', async (t) => {
     const cluster = await FakeCluster.start()
     t.after(() => cluster.close())
-    const lookupdHttpAddresses = ['127.0.0.1:1', cluster.lookupdAddress]
+    const lookupdHttpAddresses = [NOBODY, cluster.lookupdAddress]
     const admin = await TestAdmin.start(t, { lookupdHttpAddresses })
     for (const path of ['topics', `topics/${TOPIC}`, 'nodes', 'counter']) {
       const [status, message] = await admin.outcome(`GET /api/${path}`)
       assert.equal(status, 200, path)
-      assert.match(String(message), /^WARNING: Get "http:\/\/127\.0\.0\.1:1\//, path)
+      assert.match(String(message), new RegExp(`^WARNING: Get "http://${NOBODY}/`), path)
     }
     const [status, message] = await admin.outcome('POST /api/topics', { topic: 'x' })
     assert.equal(status, 200)
-    assert.match(String(message), /^WARNING: Post "http:\/\/127\.0\.0\.1:1\/topic\/create/)
-    const isolated = await TestAdmin.start(t, { lookupdHttpAddresses: ['127.0.0.1:1'] })
+    assert.match(String(message), new RegExp(`^WARNING: Post "http://${NOBODY}/topic/create`))
+    const isolated = await TestAdmin.start(t, { lookupdHttpAddresses: [NOBODY] })
     const outcome = await isolated.outcome('GET /api/topics')
     assert.equal(outcome[0], 502)
     assert.match(String(outcome[1]), /^UPSTREAM_ERROR: failed to query any nsqlookupd: Get/)

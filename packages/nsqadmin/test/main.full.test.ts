@@ -6,6 +6,8 @@ import { test, type TestContext } from 'node:test'
 
 import { isPassword, parsePasswordHash } from '@tsq/daemon'
 
+import { NOBODY } from './support/admin.ts'
+
 const ENTRY = new URL('../src/index.js', import.meta.url).href
 const CODE = `import { main } from ${JSON.stringify(ENTRY)}; await main(process.argv.slice(1))`
 
@@ -17,7 +19,7 @@ function start(t: TestContext, args: readonly string[]): ChildProcess {
   return child
 }
 
-async function outcome(t: TestContext, args: readonly string[], input = '') {
+async function outcome(t: TestContext, args: readonly string[], input: string | Buffer = '') {
   const child = start(t, args)
   child.stdin!.end(input)
   const [out, err] = [text(child.stdout!), text(child.stderr!)]
@@ -30,7 +32,7 @@ test('version, help and startup errors', async (t) => {
     outcome(t, ['-version']),
     outcome(t, ['--help']),
     outcome(t, []),
-    outcome(t, ['--lookupd-http-address=127.0.0.1:1', '--nsqd-http-address=127.0.0.1:1']),
+    outcome(t, [`--lookupd-http-address=${NOBODY}`, `--nsqd-http-address=${NOBODY}`]),
   ])
   assert.equal(version.code, 0)
   assert.match(version.out, /^nsqadmin v1\.3\.0 \(.*\)\n$/)
@@ -44,7 +46,7 @@ test('version, help and startup errors', async (t) => {
 })
 
 test('it shuts down gracefully with open event streams', async (t) => {
-  const child = start(t, ['--lookupd-http-address=127.0.0.1:1', '--http-address=127.0.0.1:0'])
+  const child = start(t, [`--lookupd-http-address=${NOBODY}`, '--http-address=127.0.0.1:0'])
   let log = ''
   let address = ''
   child.stderr!.setEncoding('utf8')
@@ -73,4 +75,18 @@ test('hash-password hashes standard input and takes no argument', async (t) => {
   assert.deepEqual([short.code, short.out], [1, ''])
   assert.match(short.err, /at least 8 characters/)
   assert.deepEqual([argument.code, argument.out], [2, ''])
+})
+
+test('hash-password takes a password of 1 KiB, and only text', async (t) => {
+  const hash = (input: string | Buffer) => outcome(t, ['hash-password'], input)
+  const [longest, tooLong, utf16, latin1] = await Promise.all([
+    hash('x'.repeat(1_024)),
+    hash('x'.repeat(1_025)),
+    hash(Buffer.from('\ufeffMünchen 1860\r\n', 'utf16le')),
+    hash(Buffer.from('München 1860\n', 'latin1')),
+  ])
+  assert.equal(longest.code, 0)
+  assert.match(tooLong.err, /too long/)
+  assert.ok(await isPassword('München 1860', parsePasswordHash(utf16.out.trim())!))
+  assert.match(latin1.err, /standard input is not UTF-8 text; save it as UTF-8/)
 })

@@ -7,7 +7,7 @@ import { hashPassword, isPassword, parsePasswordHash } from '@tsq/daemon'
 import { LoginLimit } from '../src/auth/login-limit.ts'
 import { Sessions } from '../src/auth/sessions.ts'
 import { parseUser } from '../src/auth/users.ts'
-import { TestAdmin, startWithCluster } from './support/admin.ts'
+import { NOBODY, TestAdmin, startWithCluster } from './support/admin.ts'
 import { topicName } from './support/fake-cluster.ts'
 
 const TOPIC = encodeURIComponent(topicName(0))
@@ -18,7 +18,7 @@ const WRITES: readonly (readonly [line: string, body: unknown, role: 'operator' 
   [`POST /api/topics/${TOPIC}/channel-0`, { action: 'empty' }, 'operator'],
   [`DELETE /api/topics/${TOPIC}/channel-0`, undefined, 'admin'],
   [`DELETE /api/topics/${TOPIC}`, undefined, 'admin'],
-  ['DELETE /api/nodes/127.0.0.1:1', { topic: 't' }, 'admin'],
+  [`DELETE /api/nodes/${NOBODY}`, { topic: 't' }, 'admin'],
 ]
 /** The writes that tsq adds. */
 const MORE_WRITES: typeof WRITES = [
@@ -73,7 +73,7 @@ void suite('authorization', () => {
   void test('without users, a warning is logged if the address is not local', async (t) => {
     const warnings = async (httpAddress: string) => {
       const { lines } = await TestAdmin.start(t, {
-        nsqdHttpAddresses: ['127.0.0.1:1'],
+        nsqdHttpAddresses: [NOBODY],
         httpAddress,
       })
       return lines.filter((line) => line.includes('WARNING: no access control')).length
@@ -177,7 +177,9 @@ void suite('logging in', () => {
     assert.deepEqual(
       entries.map(({ action, user }) => [action, user]),
       [
+        ['refused', 'ann'],
         ['login', 'ann'],
+        ['refused', 'vic'],
         ['login', 'vic'],
       ],
     )

@@ -8,12 +8,14 @@ import path from 'node:path'
 import { suite, test, type TestContext } from 'node:test'
 import { gunzipSync, inflateRawSync } from 'node:zlib'
 
+import { findFreePort } from '@tsq/testing'
+
 import { Nsqadmin, type NsqadminOptions } from '../src/index.ts'
 import { normalBasePath } from '../src/startup.ts'
-import { startServer, tempFolder, TestAdmin } from './support/admin.ts'
+import { NOBODY, startServer, tempFolder, TestAdmin } from './support/admin.ts'
 
 /** These tests need no cluster. */
-const NO_CLUSTER = { lookupdHttpAddresses: ['127.0.0.1:1'] }
+const NO_CLUSTER = { lookupdHttpAddresses: [NOBODY] }
 
 void suite('the base path', () => {
   void test('is normalized', () => {
@@ -178,18 +180,19 @@ void suite('/config', () => {
     })
     const value = async (key: string): Promise<string> =>
       (await admin.request(`GET /config/${key}`)).text
-    assert.equal(await value('nsqlookupd_http_addresses'), '["127.0.0.1:1"]')
+    assert.equal(await value('nsqlookupd_http_addresses'), `["${NOBODY}"]`)
     assert.equal(await value('log_level'), '2')
     assert.equal(await value('http_client_request_timeout'), '20000000000')
     assert.equal(await value('acl_http_header'), 'X-Forwarded-User')
     assert.ok(!(await value('graphite_url')).includes('secret'))
     assert.equal((await admin.request('PUT /config/log_level', 'DEBUG')).text, '1')
-    const addresses = '["127.0.0.1:3"]'
+    const other = `127.0.0.1:${await findFreePort()}`
+    const addresses = `["${other}"]`
     assert.equal(
       (await admin.request('PUT /config/nsqlookupd_http_addresses', addresses)).text,
       addresses,
     )
-    assert.match(String((await admin.outcome('GET /api/topics'))[1]), /127\.0\.0\.1:3/)
+    assert.match(String((await admin.outcome('GET /api/topics'))[1]), new RegExp(other))
   })
 
   void test('refuses invalid requests', async (t) => {
@@ -338,7 +341,7 @@ async function graphite(
 
 void test('a name that does not resolve is logged, and nsqadmin starts', async (t) => {
   const admin = await TestAdmin.start(t, {
-    lookupdHttpAddresses: ['no.such.host.invalid:1', '127.0.0.1:1'],
+    lookupdHttpAddresses: ['no.such.host.invalid:1', NOBODY],
     httpClientRequestTimeoutMs: 1_000,
   })
   assert.match(

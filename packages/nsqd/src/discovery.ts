@@ -5,6 +5,7 @@ import { hostPort, HttpClient, tlsRequiredBy } from '@tsq/daemon'
 import { gossipIdentity } from './gossip/identity.ts'
 import { GossipTopicWatcher } from './gossip/topic-watcher.ts'
 import type { HttpHost } from './http/host.ts'
+import { foreignChannelsOf } from './lookup/host-channels.ts'
 import { Lookupds } from './lookup/lookupds.ts'
 import { SharedTopics } from './shared-topics/shared-topics.ts'
 import { type Certificates, relayTlsOf } from './tls/certificates.ts'
@@ -62,6 +63,7 @@ export class Discovery {
       tls: tls.lookup,
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
       gossip,
+      foreignChannels: foreignChannelsOf(options.hostChannels, options.broadcastAddress),
       topics: () => broker.list(),
       // Keys in nsqd's order.
       identity: () => ({

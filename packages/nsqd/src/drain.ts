@@ -12,13 +12,16 @@ const MAX_NAMED = 20
 /** nsqd's exit code after a drain that may have left messages. Unlike 1 and 2, it calls for no restart. */
 export const EXIT_NOT_DRAINED = 3
 
+interface Partitions {
+  /** The messages of shards that have left, whose responses need this node. */
+  readonly movedCount: number
+  readonly shards: { readonly unserved: readonly number[] }
+}
+
 export interface DrainContext {
   readonly broker: Broker
   readonly logger: Logger
-  /** `movedCount` counts the messages of shards that have left, whose responses need this node. */
-  readonly replication:
-    | { readonly coordinator?: { readonly movedCount: number } | undefined }
-    | undefined
+  readonly replication: { readonly coordinator?: Partitions | undefined } | undefined
   /** Whether the data path has a replica stream, and this nsqd runs without replication. */
   readonly hasUnusedStream?: boolean
   readonly schedules: { readonly localNames: readonly string[] }
@@ -26,6 +29,8 @@ export interface DrainContext {
 
 /** What a topic may have on one node, apart from unfinished messages. Discovery remembers its channels. */
 const HELD: Readonly<Record<string, (topic: Topic) => boolean>> = {
+  'the schedules': ({ parts }) =>
+    parts.some(({ kind, schedules }) => kind !== 'partition' && (schedules?.count ?? 0) > 0),
   'the history': (topic) => topic.settings.forTopic().retainForMs > 0 && hasHadMessages(topic),
   'the finished records': ({ name, isReplicated, own }) =>
     isRecordTopic(name) && !isReplicated && (own.kept?.channel?.pendingCount ?? 0) > 0,
@@ -57,6 +62,7 @@ export class Drain {
   #resolve: () => void = () => undefined
   #cancelPoll: (() => void) | undefined
   #loggedAtMs = 0
+  #hasEnded = false
 
   constructor(context: DrainContext) {
     this.#context = context
@@ -136,7 +142,18 @@ export class Drain {
     return sum(this.#broker.list().filter(({ name }) => isDeadLetterTopic(name)))
   }
 
+  /** The shards without a leader. They may have messages that no node counts, and this node may be the last that can deliver them. */
+  get #unserved(): readonly number[] {
+    return this.#context.replication?.coordinator?.shards.unserved ?? []
+  }
+
   #describeBacklog(): string {
+    const unserved = this.#unserved.map(String)
+    if (unserved.length === 0) return this.#describeMessages()
+    return `${this.#describeMessages()}, and ${named('shard', unserved)} must get a leader`
+  }
+
+  #describeMessages(): string {
     const { left, deadLeft } = this
     if (deadLeft === 0) return `${left} messages left`
     const deadLetters = `${deadLeft} dead letters left: run tsq dead return or tsq dead drop`
@@ -145,8 +162,9 @@ export class Drain {
 
   #poll(): void {
     const { left } = this
-    if (left === 0) {
-      const unreachable = this.#unreachable
+    const unreachable = left === 0 ? this.#unreachable : []
+    if (left === 0 && (unreachable.length > 0 || this.#unserved.length === 0)) {
+      this.#hasEnded = true
       if (unreachable.length === 0) this.#logger.info('DRAIN: complete')
       else this.#logger.warn(`DRAIN: ended without reaching ${unreachable.join('; ')}`)
       this.#resolve()
@@ -161,7 +179,7 @@ export class Drain {
   close(): void {
     this.#cancelPoll?.()
     if (!this.#broker.isDraining) return
-    const isInterrupted = this.left > 0
+    const isInterrupted = this.left > 0 || (!this.#hasEnded && this.#unserved.length > 0)
     if (isInterrupted) this.#logger.warn(`DRAIN: interrupted, ${this.#describeBacklog()}`)
     // An unused replica stream does not count: it only has copies of this node's messages.
     this.isIncomplete =

@@ -9,6 +9,7 @@ import {
   HttpClient,
   ListenError,
   type Logger,
+  memoryBytes,
   openFilesLimit,
   RecordingLogger,
   silentLogger,
@@ -36,14 +37,15 @@ import { NsqFileSpace } from './offline/nsq-file-space.ts'
 import { hasNsqFiles } from './offline/import/nsq/queue-files.ts'
 import { lockForWriting, ownershipAdvice } from './offline/owned-data-path.ts'
 import type { HttpHost } from './http/host.ts'
-import { memoryBytes } from './system/memory.ts'
 import { migrateChannel } from './migrations/index.ts'
+import { markDrained, unmarkDrained } from './system/drained-mark.ts'
 import { NodeFiles } from './system/node-files.ts'
 import { PinnedVolume } from './system/pinned-volume.ts'
 import { explainFailedStart } from './system/read-advice.ts'
 import type { Lookupds } from './lookup/lookupds.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from './options/options.ts'
 import { type NodeAddresses, replicationFor } from './load-replication.ts'
+import { StaleCalls } from './jobs/stale-calls.ts'
 import { Watchers } from './jobs/watching/watchers.ts'
 import { HttpConsumers } from './receive/consumers.ts'
 import { type Configured, readConfigured, ScheduleService } from './schedules/service.ts'
@@ -91,6 +93,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   readonly schedules: ScheduleService
   readonly httpConsumers: HttpConsumers
   readonly watchers: Watchers
+  readonly staleCalls: StaleCalls
   readonly startedAt = new Date()
   readonly #startMs = performance.now()
   readonly versionText = VERSION_TEXT
@@ -135,6 +138,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     const lock = await lockForWriting(dataPath)
     let nsqd: Nsqd
     try {
+      unmarkDrained(lock.path)
       const hadUnfinishedRestore = reportUnfinishedRestore(lock.path, logger)
       // If this start fails, NSQ may run here again. It should fail before a long import, and before
       // the backlog is copied to NATS, from where other nodes would deliver it too.
@@ -228,6 +232,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     const answered = finishPublishes(this.broker, this.#sessions, graceEndMs)
     await Promise.all([this.#listeners.close(answered), this.#statsd?.close(), left])
     this.#discovery.close()
+    this.staleCalls.close()
     this.#authClient.close()
     this.access.close()
     this.#certificates.close()
@@ -236,10 +241,21 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     await this.broker.close()
     // 5. Flush the replica stream, and record the graceful shutdown for other nodes.
     await this.replication?.stop(isDrained)
+    if (isDrained && coordinator !== undefined) this.#markDrained()
     await this.#warningsFile.close()
     // 6. Another nsqd may use the data path.
     await this.#lock.release()
     this.logger.info('bye')
+  }
+
+  #markDrained(): void {
+    try {
+      markDrained(this.#lock.path)
+    } catch (error) {
+      this.logger.warn(
+        `DRAIN: cannot record its end, so "tsq check --drained" will fail - ${(error as Error).message}`,
+      )
+    }
   }
 
   /** Opens the broker and connects the components. Nothing listens yet. */
@@ -338,6 +354,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       isTlsRequired: tlsRequiredBy(options) !== 'false',
     })
     this.watchers = new Watchers(this.broker.clock)
+    this.staleCalls = new StaleCalls(this.broker.clock)
     this.httpConsumers = new HttpConsumers({
       broker: this.broker,
       options,

@@ -25,3 +25,8 @@ export function hasOnlyScheduled({ router, parts }: Topic): boolean {
 export function countAllUnfinished({ channels }: Topic): number {
   return [...channels.values()].reduce((sum, channel) => sum + countUnfinished(channel), 0)
 }
+
+/** The schedules that a queue stores in the logs of this node. */
+export function countSchedules({ parts }: Topic): number {
+  return parts.reduce((sum, { schedules }) => sum + (schedules?.count ?? 0), 0)
+}

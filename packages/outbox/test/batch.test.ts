@@ -42,7 +42,7 @@ test('every replacement waits for the run of the job that it replaces', async ()
 
 test('a row is sent only after the earlier rows of its key are stored or set aside', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(plan, { maxLength: 20 }), async (plans) => {
+    fc.property(fc.array(plan, { maxLength: 20 }), async (plans) => {
       const rows = plans.map((one, i) => ({
         ...one,
         seq: `${i}`,

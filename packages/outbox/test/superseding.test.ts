@@ -13,8 +13,8 @@ const plan = fc.record({
 })
 const REST = { topic: 't', size: 1, body: 'x', bytes: null, delayMs: null }
 
-test('no row can overtake or follow a cancellation or replacement of its id out of order', () => {
-  fc.assert(
+test('no row can overtake or follow a cancellation or replacement of its id out of order', async () => {
+  await fc.assert(
     fc.property(fc.array(plan, { minLength: 1, maxLength: 12 }), (plans) => {
       const all: Row[] = plans.map((one, i) => ({ ...REST, ...one, seq: `${i}` }))
       const { rows, laneOf } = planLanes(all)

@@ -1,9 +1,10 @@
 // libpq's TLS parameters, as options of node:tls.
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import path from 'node:path'
 import type { ConnectionOptions, SecureVersion } from 'node:tls'
 
+import { readNamedTextFile } from '@tsq/daemon'
 import { withTrust } from '@tsq/protocol/tls'
 
 import type { Parameters } from './parameters.ts'
@@ -84,7 +85,7 @@ export function planTls(parameters: Parameters, home: string | undefined): TlsPl
   }
 
   const read = (name: string): string | undefined =>
-    files.has(name) ? readFileSync(files.get(name)!, 'utf8') : undefined
+    files.has(name) ? readNamedTextFile(files.get(name)!) : undefined
   const options = (): ConnectionOptions => {
     const given = Object.entries({
       ca: read('sslrootcert'),
@@ -165,7 +166,7 @@ function revocationLists(files: ReadonlyMap<string, string>): string[] | undefin
   }
   if (paths.length === 0) return undefined
   return paths.flatMap((one) => {
-    const text = readFileSync(one, 'utf8')
+    const text = readNamedTextFile(one)
     return text.match(/-----BEGIN[^]*?-----END X509 CRL-----/g) ?? [text]
   })
 }

@@ -7,10 +7,10 @@ import * as fc from '@tsq/testing/fast-check'
 
 import { parsePostgresUrl } from '../src/config.ts'
 
-test('every target has one of the hosts, and the login and database of the URL', () => {
+test('every target has one of the hosts, and the login and database of the URL', async () => {
   const host = fc.constantFrom('db', 'db.example.com', '10.0.0.1', '[::1]')
   const password = fc.string({ unit: 'grapheme', minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(host, { minLength: 1 }), password, (hosts, secret) => {
       const authority = hosts.map((one, i) => `${one}:${5_000 + i}`).join(',')
       const url = `postgres://ann:${encodeURIComponent(secret)}@${authority}/feeds?sslmode=require`

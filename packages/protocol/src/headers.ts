@@ -70,6 +70,8 @@ class HeaderScanner {
   valueEnd = 0
   /** Whether the value is a string that needs no unescaping. */
   isPlain = false
+  /** The deepest nesting of arrays and objects in the values so far. */
+  levels = 0
   #source: Uint8Array = Buffer.alloc(0)
   #at = 0
   #end = 0
@@ -79,6 +81,7 @@ class HeaderScanner {
     this.#source = source
     this.#end = end
     this.#at = start
+    this.levels = 0
     this.#skipSpace()
     if (this.#next() !== OPENING_BRACE) malformed()
     this.#skipSpace()
@@ -187,6 +190,7 @@ class HeaderScanner {
       if (depth === 0 && (byte === COMMA || byte === CLOSING_BRACE || byte <= SP)) return
       this.#at += 1
       if (byte === OPENING_BRACKET || byte === OPENING_BRACE) depth += 1
+      if (depth > this.levels) this.levels = depth
       if (byte !== CLOSING_BRACKET && byte !== CLOSING_BRACE) continue
       depth -= 1
       if (depth <= 0) return
@@ -194,6 +198,9 @@ class HeaderScanner {
     malformed()
   }
 }
+
+/** A consumer's JSON parser may recurse, and could never read a much deeper value. */
+const MAX_LEVELS = 512
 
 const scanner = new HeaderScanner()
 /** The value of `##defer` in the headers that were checked last; 0 if they have none. */
@@ -227,6 +234,8 @@ export function checkHeaders(source: Buffer, start: number, end: number): number
 /** Like {@link checkHeaders}, but returns the delay that `##defer` asks for, or 0. */
 export function checkHeadersForDelay(source: Buffer, start: number, end: number): number {
   checkHeaders(source, start, end)
+  // Only for a new message, because stored ones may be deeper.
+  if (scanner.levels > MAX_LEVELS) throw new HeaderError('headers nested too deeply')
   return checkedDelayMs
 }
 

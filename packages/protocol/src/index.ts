@@ -136,7 +136,7 @@ export {
 } from './run-time.ts'
 export { limitHint, withLimitHint } from './limit-hint.ts'
 export { secretHint } from './secret-hint.ts'
-export { parseExactJson, stringifyExactJson } from './exact-json.ts'
+export { parseExactJson, stringifyExactJson, withoutByteOrderMark } from './exact-json.ts'
 export { encodeHeaders, RawJson } from './encode-headers.ts'
 export {
   batchIdOf,
@@ -173,6 +173,7 @@ export {
   type ValueKind,
   zoneWarning,
 } from './values/index.ts'
+export { fieldsOf, isBeyondOnePointer } from './values/message-fields.ts'
 export {
   errorCodeIn,
   type FoundPort,
@@ -195,8 +196,10 @@ export {
   MAX_SHARED_REQUEST_BYTES,
 } from './job-calls.ts'
 export type {
+  AddCall,
   CallsRequest,
   CallsResponse,
+  ChildrenCall,
   CancelCall,
   CountsCall,
   EndedJobCall,
@@ -227,13 +230,43 @@ export {
   sizeProblem,
 } from './job-reports.ts'
 export {
+  bodyOf,
+  CHILD_HEADER,
+  type ChildCounts,
+  type ChildJob,
+  CHILDREN_FEATURE,
+  CHILDREN_HEADER,
+  type Family,
+  FAMILY_HEADER,
+  familyProblem,
+  longestDelayOf,
+  LOST_CHILD,
+  MAX_CHILDREN,
+  PARENT_HEADER,
+  parseFamily,
+  parseFamilyLink,
+} from './job-children.ts'
+export {
   type JobChange,
   type JobFailure,
   type JobUpdate,
   type JobWatch,
+  findCallOf,
   MAX_WATCH_WAIT_MS,
   MAX_WATCHES_PER_REQUEST,
   WATCH_PATH,
   type WatchRequest,
   type WatchResponse,
 } from './job-watches.ts'
+export { isScheduleCall, MAX_SCHEDULE_ID_BYTES, QUEUE_SCHEDULES_FEATURE } from './schedule-calls.ts'
+export type {
+  FindScheduleCall,
+  ListSchedulesCall,
+  ScheduleCall,
+  ScheduleFields,
+  SchedulePageView,
+  ScheduleResult,
+  ScheduleView,
+  SetScheduleCall,
+  UnscheduleCall,
+} from './schedule-calls.ts'

@@ -1,6 +1,14 @@
 // The calls that nsqd answers about jobs, and their replies, as the JSON of `POST /calls`.
 // See docs/reference/job-calls.md. All times are in Unix milliseconds.
 
+import type { ChildCounts, ChildJob } from './job-children.ts'
+import type {
+  ScheduleCall,
+  SchedulePageView,
+  ScheduleResult,
+  ScheduleView,
+} from './schedule-calls.ts'
+
 /** The feature in `/info` of an nsqd that answers these calls. */
 export const CALLS_FEATURE = 'calls'
 export const CALLS_PATH = '/calls'
@@ -63,8 +71,8 @@ export interface EndedJobCall extends ById, Change {
   readonly channel: string
 }
 
-export interface ReplaceCall extends Call, Change {
-  readonly op: 'replace'
+/** A call that stores a job. */
+interface NewJob extends Call, Change {
   /** A channel that must exist. */
   readonly channel?: string | undefined
   /** A publish id. */
@@ -76,6 +84,16 @@ export interface ReplaceCall extends Call, Change {
   readonly key?: string | undefined
   readonly delay_ms?: number | undefined
   readonly ttl_ms?: number | undefined
+  /** The job waits until these have ended. It then takes neither `delay_ms` nor `ttl_ms`. */
+  readonly children?: readonly ChildJob[] | undefined
+}
+
+export interface AddCall extends NewJob {
+  readonly op: 'add'
+}
+
+export interface ReplaceCall extends NewJob {
+  readonly op: 'replace'
   readonly after_run?: boolean | undefined
   /** Replaces only the waiting or delayed job with this message id. */
   readonly if_id?: string | undefined
@@ -96,7 +114,17 @@ export interface ListCall extends Call, Content {
   readonly after?: string | undefined
 }
 
+/** A page of a job's children, in the order in which they were given. */
+export interface ChildrenCall extends ById {
+  readonly op: 'children'
+  readonly channel: string
+  readonly limit?: number | undefined
+  readonly after?: string | undefined
+}
+
 export type JobCall =
+  | AddCall
+  | ChildrenCall
   | FindCall
   | CancelCall
   | PromoteCall
@@ -104,6 +132,7 @@ export type JobCall =
   | ReplaceCall
   | CountsCall
   | ListCall
+  | ScheduleCall
 
 export type JobState =
   | 'waiting'
@@ -133,7 +162,7 @@ export interface JobView {
   readonly repeat?: 'retry' | 'rerun' | undefined
   readonly added?: number | undefined
   readonly started?: number | undefined
-  /** When a delayed job is due, or when a running one times out. */
+  /** When a delayed job is due, or when a running one times out. A job that waits for children has none. */
   readonly due?: number | undefined
   readonly died?: number | undefined
   /** Present if the job has a finished record. */
@@ -151,6 +180,10 @@ export interface JobView {
   readonly result_json?: string | undefined
   /** With `max_bytes`: why the handler's result could not be stored. */
   readonly result_error?: string | undefined
+  /** Present while the job waits for its children. With `max_bytes`, present for every parent. */
+  readonly children?: ChildCounts | undefined
+  /** With `max_bytes`: the id of a child's parent. */
+  readonly parent?: string | undefined
   readonly name?: string | undefined
   readonly key?: string | undefined
   readonly priority?: number | undefined
@@ -179,6 +212,7 @@ export type JobResult =
   | 'retried'
   | 'dropped'
   | 'added'
+  | 'duplicate'
   | 'replaced'
   | 'changed'
   | 'waiting'
@@ -192,6 +226,8 @@ export type JobResult =
 export interface JobCountsView {
   readonly waiting: number
   readonly delayed: number
+  /** How many of the delayed jobs wait for their children. Absent if none does. */
+  readonly waiting_for_children?: number | undefined
   readonly running: number
   readonly dead: number
   /** Present if the channel keeps finished records. */
@@ -205,6 +241,8 @@ export interface JobPageView {
   readonly next?: string | undefined
   readonly complete: boolean
   readonly warnings: readonly string[]
+  /** For `children`, if one of them is pending: for how long their parent's handler should postpone its job. */
+  readonly wait_ms?: number | undefined
 }
 
 /** A reply that answers its call. */
@@ -213,12 +251,12 @@ export interface JobAnswer {
   readonly outcome: 'done' | 'unchanged' | 'absent'
   /** `node`: other nodes may have more. That occurs only with `each_node`. */
   readonly scope: 'cluster' | 'node'
-  /** Present for every call but `counts` and `list`. */
-  readonly result?: JobResult | undefined
+  /** Present for every call but `counts` and the lists. */
+  readonly result?: JobResult | ScheduleResult | undefined
   readonly job?: JobView | undefined
   /** For a `find` without a channel: the job in each channel. */
   readonly jobs?: readonly JobView[] | undefined
-  /** The message that a call has cancelled or promoted, or that `replace` has stored. */
+  /** The message that a call has cancelled or promoted, or that `add` or `replace` has stored. */
   readonly message_id?: string | undefined
   /** The channels in which `cancel` or `promote` has made its change. */
   readonly channels?: readonly string[] | undefined
@@ -232,6 +270,10 @@ export interface JobAnswer {
   readonly records_since?: number | undefined
   readonly counts?: JobCountsView | undefined
   readonly page?: JobPageView | undefined
+  readonly schedule?: ScheduleView | undefined
+  readonly schedule_page?: SchedulePageView | undefined
+  /** For `schedule`: how its pattern or zone may differ from what was meant. */
+  readonly warnings?: readonly string[] | undefined
 }
 
 /** nsqd cannot tell. The call may be repeated with the same token. */
@@ -266,8 +308,8 @@ export interface CallsResponse {
 
 /** Only calls of one kind share a request, because a change waits for the disk and a read does not. */
 export function kindOfCall({ op }: JobCall): 'read' | 'change' | 'list' {
-  if (op === 'list') return 'list'
-  return op === 'find' || op === 'counts' ? 'read' : 'change'
+  if (op === 'list' || op === 'list_schedules' || op === 'children') return 'list'
+  return op === 'find' || op === 'counts' || op === 'find_schedule' ? 'read' : 'change'
 }
 
 export function isPendingState(state: JobState | undefined): boolean {

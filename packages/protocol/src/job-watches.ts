@@ -1,12 +1,12 @@
 // The JSON of `POST /watch`, by which nsqd tells a caller of changes to jobs.
 // See docs/reference/job-calls.md#watching-jobs.
 
-import type { JobRefusal, JobUnknown, JobView } from './job-calls.ts'
+import type { FindCall, JobRefusal, JobUnknown, JobView } from './job-calls.ts'
 
 export const WATCH_PATH = '/watch'
 /** The most watches that one request starts, and the most that it ends. */
 export const MAX_WATCHES_PER_REQUEST = 1_000
-export const MAX_WATCH_WAIT_MS = 25_000
+export const MAX_WATCH_WAIT_MS = 10_000
 
 export interface JobWatch {
   /** Chosen by the caller, and unique within its watcher. */
@@ -15,10 +15,20 @@ export interface JobWatch {
   readonly channel: string
   /** A publish id, or else a message id. */
   readonly id: string
+  /** From an earlier watch of the job, whose `id` may have passed to a later job since. */
+  readonly message_id?: string | undefined
   /** With `result`, the only update is the last one. The default is `changes`. */
   readonly for?: 'changes' | 'result' | undefined
+  /** With `for: 'result'`, a pending job gets a first update too, which has its `message_id`. */
+  readonly identify?: boolean | undefined
   /** As in a job call. */
   readonly each_node?: boolean | undefined
+}
+
+/** The call that finds a watch's job. */
+export function findCallOf(watch: Omit<JobWatch, 'key'>): FindCall {
+  const { topic, channel, id, message_id: messageId } = watch
+  return { op: 'find', topic, channel, ...(messageId ? { message_id: messageId } : { id }) }
 }
 
 export interface WatchRequest<Watch = JobWatch> {

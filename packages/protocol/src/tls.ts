@@ -52,7 +52,7 @@ function isSameList(left: readonly unknown[], right: readonly unknown[]): boolea
 export function defaultAuthorities(): string[] {
   if (authorities === undefined) {
     // Most appear several times, with different line lengths.
-    const all = [...nodeAuthorities(), ...systemAuthorities()]
+    const all = [...tls.getCACertificates('default'), ...systemAuthorities()]
     authorities = [...new Map(all.map((pem) => [pem.replace(/\s/g, ''), pem])).values()]
   }
   return authorities
@@ -63,21 +63,11 @@ export function certificatesIn(pem: string): string[] {
   return pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? []
 }
 
-/** From Node 22.15 on. */
-const { getCACertificates } = tls as { getCACertificates?: (store: string) => string[] }
-
-function nodeAuthorities(): string[] {
-  if (getCACertificates !== undefined) return getCACertificates('default')
-  const { NODE_EXTRA_CA_CERTS: extra, NODE_OPTIONS: flags } = process.env
-  const isSystemOnly = [flags, ...process.execArgv].join().includes('--use-openssl-ca')
-  return [...(isSystemOnly ? [] : tls.rootCertificates), ...readBundle(extra)]
-}
-
 function systemAuthorities(): string[] {
   const { SSL_CERT_FILE: file = '', SSL_CERT_DIR: list = '' } = process.env
   const bundle = file === '' ? SYSTEM_BUNDLES.find((name) => existsSync(name)) : file
   const directories = list === '' ? SYSTEM_DIRECTORIES : list.split(path.delimiter)
-  const keychain = process.platform === 'linux' ? [] : (getCACertificates?.('system') ?? [])
+  const keychain = process.platform === 'linux' ? [] : tls.getCACertificates('system')
   return [...keychain, ...[bundle, ...directories.flatMap(filesIn)].flatMap(readBundle)]
 }
 

@@ -12,9 +12,9 @@ const scheme = fc.constantFrom('', 'http://', 'HTTP://', 'tcp://', 'nsq://', 'ts
 const space = fc.constantFrom('', ' ', '\r\n')
 const anyUse = fc.constantFrom(NSQD_TCP, NSQD_HTTP)
 
-test('every spelling of a host and port gives the same address', () => {
+test('every spelling of a host and port gives the same address', async () => {
   const slash = fc.constantFrom('', '/', '//')
-  fc.assert(
+  await fc.assert(
     fc.property(anyUse, scheme, host, port, slash, space, (use, before, h, p, after, blank) => {
       const text = `${blank}${before}${h}:${p}${after}${blank}`
       assert.deepEqual(readAddress(text, use), { address: `${h}:${p}` })
@@ -22,9 +22,9 @@ test('every spelling of a host and port gives the same address', () => {
   )
 })
 
-test('reading an address again changes nothing', () => {
+test('reading an address again changes nothing', async () => {
   const piece = fc.constantFrom(...'http://|https://|unix:|a|:|1|80|/|@|?|[::1]|,| '.split('|'))
-  fc.assert(
+  await fc.assert(
     fc.property(anyUse, fc.array(piece, { maxLength: 6 }), (use, pieces) => {
       const first = readAddress(pieces.join(''), use)
       assert.deepEqual(readAddress(first.address, use), first)

@@ -10,8 +10,8 @@ function bytesUpTo(maxLength: number) {
   return fc.array(fc.constantFrom(0, 1, 255), { maxLength }).map((bytes) => Buffer.from(bytes))
 }
 
-test('it finds a pattern exactly if the range includes it', () => {
-  fc.assert(
+test('it finds a pattern exactly if the range includes it', async () => {
+  await fc.assert(
     fc.property(bytesUpTo(4), bytesUpTo(30), fc.nat(30), fc.nat(30), (pattern, source, a, b) => {
       const end = Math.min(Math.max(a, b), source.length)
       const start = Math.min(a, b, end)

@@ -22,9 +22,9 @@ test('strings, names, fractions and safe integers stay as they are', () => {
   assert.throws(() => parseExactJson('{1152921504606846977: 1}'), SyntaxError)
 })
 
-test('what JSON.stringify has written is read as by JSON.parse', () => {
+test('what JSON.stringify has written is read as by JSON.parse', async () => {
   const large = fc.double({ min: 2 ** 52, max: 1e22, noNaN: true })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(fc.jsonValue(), large), (value) => {
       const text = JSON.stringify(value)
       assert.deepEqual(parseExactJson(text), JSON.parse(text))
@@ -32,11 +32,16 @@ test('what JSON.stringify has written is read as by JSON.parse', () => {
   )
 })
 
-test('every 64-bit integer keeps its digits from reading to writing', () => {
-  fc.assert(
+test('every 64-bit integer keeps its digits from reading to writing', async () => {
+  await fc.assert(
     fc.property(fc.bigInt(-(2n ** 63n), 2n ** 64n), fc.string(), (id, note) => {
       const text = `{"note":${JSON.stringify(note)},"id":${id}}`
       assert.equal(stringifyExactJson(parseExactJson(text)), text)
     }),
   )
+})
+
+test("a byte order mark is skipped, as nsqd's filters skip it", () => {
+  assert.deepEqual(parseExactJson('\ufeff{"a":"\ufeff"}'), { a: '\ufeff' })
+  assert.equal(parseExactJson('\ufeff9007199254740993'), 9_007_199_254_740_993n)
 })

@@ -82,8 +82,8 @@ test('text is counted in bytes', () => {
   assert.equal(encodeResponse('é').toString('hex'), '0000000600000000c3a9')
 })
 
-test('frames are read whole and byte by byte', () => {
-  fc.assert(
+test('frames are read whole and byte by byte', async () => {
+  await fc.assert(
     fc.property(fc.array(frame, { maxLength: 6 }), (frames) => {
       const stream = Buffer.concat(frames.map(encode))
       const whole = new FrameReader()
@@ -97,9 +97,9 @@ test('frames are read whole and byte by byte', () => {
   )
 })
 
-test('frames are read over any split, and a partial frame is kept', () => {
+test('frames are read over any split, and a partial frame is kept', async () => {
   const cuts = fc.array(fc.nat({ max: 500 }), { maxLength: 10 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame, { maxLength: 6 }), cuts, fc.nat(3), (frames, offsets, extra) => {
       const stream = Buffer.concat([...frames.map(encode), Buffer.alloc(extra)])
       const reader = new FrameReader()

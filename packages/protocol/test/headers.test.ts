@@ -147,7 +147,7 @@ test('a header is found in a frame', () => {
   assert.ok(!finder.findInFrame(framed(Buffer.from('\0hi')), 3))
 })
 
-test('checkHeaders accepts exactly what JSON.parse accepts, for damaged input too', () => {
+test('checkHeaders accepts exactly what JSON.parse accepts, for damaged input too', async () => {
   const name = fc.stringMatching(/^[A-Za-z0-9_#-]{1,8}$/).filter((text) => !text.startsWith('##'))
   const headers = fc.dictionary(name, fc.jsonValue(), { maxKeys: 6, noNullPrototype: true })
   const damages = fc.array(
@@ -158,7 +158,7 @@ test('checkHeaders accepts exactly what JSON.parse accepts, for damaged input to
     }),
     { maxLength: 2 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(headers, fc.boolean(), damages, (object, isSpaced, changes) => {
       let text = JSON.stringify(object, undefined, isSpaced ? 1 : undefined)
       for (const { at, by, drop } of changes) {
@@ -200,10 +200,10 @@ function parsedHeaders(text: string): object | undefined {
   }
 }
 
-test('one search for several names finds what a search for each in turn finds', () => {
+test('one search for several names finds what a search for each in turn finds', async () => {
   const names = ['a', 'ab', '##b', 'c']
   const member = fc.tuple(fc.constantFrom(...names, 'other'), fc.jsonValue({ maxDepth: 1 }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(member, { maxLength: 5 }), (members) => {
       const text = `{${members.map(([name, value]) => `"${name}":${JSON.stringify(value)}`).join()}}`
       const json = Buffer.from(text)
@@ -217,14 +217,14 @@ test('one search for several names finds what a search for each in turn finds', 
   )
 })
 
-test('a search for a rare header has the same result, also if the name occurs elsewhere', () => {
+test('a search for a rare header has the same result, also if the name occurs elsewhere', async () => {
   const name = fc.constantFrom('a', 'aa', 'aba', '##a', '##ab', 'a'.repeat(300))
   const value = fc.oneof(
     name,
     name.map((one) => ({ [one]: 1 })),
     fc.jsonValue({ maxDepth: 1 }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(name, value), { maxLength: 4 }), name, (members, wanted) => {
       const text = JSON.stringify(Object.fromEntries(members))
       const bytes = Buffer.from(`"${wanted}":${text}"${wanted}":1`)
@@ -242,4 +242,13 @@ test('a check returns the delay of its own headers, not that of earlier ones', (
     checkHeadersForDelay(Buffer.from(text), 0, text.length),
   )
   assert.deepEqual(delays, [250, 0, 0])
+})
+
+const nested = (levels: number) => `{"a":${'['.repeat(levels)}${']'.repeat(levels)},"b":[]}`
+const publish = (text: string) => checkHeadersForDelay(Buffer.from(text), 0, text.length)
+
+test('a new message may have 512 levels in a header, and a stored one any number', () => {
+  assert.throws(() => publish(nested(513)), new HeaderError('headers nested too deeply'))
+  assert.equal(publish(nested(512)), 0)
+  assert.equal(count(nested(10_000)), 2)
 })

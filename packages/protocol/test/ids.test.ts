@@ -53,8 +53,8 @@ test('writeMessageId writes only its 16 bytes', () => {
   assert.equal(target.toString(), '!!800003000000004d!!')
 })
 
-test('the sequence bits of an id are read back under its prefix', () => {
-  fc.assert(
+test('the sequence bits of an id are read back under its prefix', async () => {
+  await fc.assert(
     fc.property(prefixes, sequences, (prefix, sequence) => {
       const bits = readSequenceBits(idOf(prefix, sequence), 0, prefix)
       assert.equal(bits, sequence % SEQUENCE_MODULUS)
@@ -63,8 +63,8 @@ test('the sequence bits of an id are read back under its prefix', () => {
   )
 })
 
-test('an id with another prefix is invalid', () => {
-  fc.assert(
+test('an id with another prefix is invalid', async () => {
+  await fc.assert(
     fc.property(prefixes, prefixes, sequences, (written, asked, sequence) => {
       fc.pre(written !== asked)
       assert.equal(readSequenceBits(idOf(written, sequence), 0, asked), -1)
@@ -94,13 +94,13 @@ test('a truncated id is invalid', () => {
   assert.equal(readSequenceBits(Buffer.alloc(0), 0, prefix), -1)
 })
 
-test('sequenceNear finds the sequence number within 2^39 of its reference', () => {
+test('sequenceNear finds the sequence number within 2^39 of its reference', async () => {
   const references = sequences.filter((reference) => reference < 2 ** 52)
   const distances = fc.oneof(
     fc.integer({ min: -1_000, max: 1_000 }),
     fc.maxSafeInteger().map((n) => n % (SEQUENCE_MODULUS / 2)),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(references, distances, (reference, distance) => {
       const sequence = reference + distance
       fc.pre(sequence >= 0)

@@ -12,9 +12,11 @@ import {
   TOKEN_LIMIT,
 } from '../src/leases.ts'
 
-test('a token is read back as it was written', () => {
+test('a token is read back as it was written', async () => {
   const token = fc.integer({ min: 0, max: TOKEN_LIMIT - 1 })
-  fc.assert(fc.property(token, (one) => readToken(Buffer.from(`id${formatToken(one)}`), 2) === one))
+  await fc.assert(
+    fc.property(token, (one) => readToken(Buffer.from(`id${formatToken(one)}`), 2) === one),
+  )
 })
 
 test('only twelve lower-case hex digits are a token', () => {

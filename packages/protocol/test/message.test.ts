@@ -46,9 +46,9 @@ test('attempts are written big-endian at their offset', () => {
   assert.deepEqual(frame, before)
 })
 
-test('a message is decoded as it was written', () => {
+test('a message is decoded as it was written', async () => {
   const words = fc.nat({ max: 0xffffffff })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.record({ high: fc.nat({ max: 0x7fffffff }), low: words }),
       fc.integer({ min: 1, max: 65_535 }),
@@ -76,8 +76,8 @@ test('a message shorter than its header is refused', () => {
   assert.equal(decodeMessage(Buffer.alloc(26)).body.length, 0)
 })
 
-test('readUint32 and writeUint32 match Buffer', () => {
-  fc.assert(
+test('readUint32 and writeUint32 match Buffer', async () => {
+  await fc.assert(
     fc.property(fc.nat({ max: 0xffffffff }), (value) => {
       const target = Buffer.alloc(6)
       writeUint32(target, 1, value)

@@ -38,10 +38,10 @@ test('only the suffix makes a name ephemeral', () => {
   assert.equal(isEphemeralName('a'), false)
 })
 
-test('isValidName matches the grammar for any text', () => {
+test('isValidName matches the grammar for any text', async () => {
   const pieces = fc.constantFrom('a', 'Q', '7', '.', '_', '-', '#', '#ephemeral', ' ', '\n', 'é')
   const texts = fc.array(pieces, { maxLength: 70 }).map((parts) => parts.join(''))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(texts, fc.string({ maxLength: 70 })), (text) => {
       const stem = text.endsWith('#ephemeral') ? text.slice(0, -'#ephemeral'.length) : text
       const isPlain = stem.split('').every((c) => /[.a-zA-Z0-9_-]/.test(c))

@@ -59,13 +59,13 @@ test('other unprintable characters are escaped as code points', () => {
   assert.equal(quoted('\u{10ffff}'), String.raw`"\U0010ffff"`)
 })
 
-test('quoting round-trips for any bytes', () => {
-  fc.assert(
+test('quoting round-trips for any bytes', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       assert.deepEqual(unquote(quoteBytes(bytes)), Buffer.from(bytes))
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 20 }), (text) => {
       assert.deepEqual(unquote(quoted(text)), Buffer.from(text))
     }),

@@ -21,9 +21,9 @@ function limitOf(headers: object): number {
   return runTimeAt(Buffer.concat([Buffer.of(9, JSON_HEADERS), message]), 1)
 }
 
-test('any limit in the range is read back, in either notation and beside any other header', () => {
+test('any limit in the range is read back, in either notation and beside any other header', async () => {
   const limits = fc.integer({ min: MIN_RUN_TIME_MS, max: MAX_RUN_TIME_MS })
-  fc.assert(
+  await fc.assert(
     fc.property(limits, fc.string(), (ms, other) => {
       for (const text of [`${ms}ms`, formatDuration(ms)])
         assert.equal(limitOf({ other, [RUN_TIME_HEADER]: text }), ms)

@@ -113,14 +113,14 @@ void test('incompressible data is sent uncompressed', () => {
   assert.equal(encoder.encode(Buffer.from('abc'.repeat(400)))[0]![0], 1)
 })
 
-void test('a stream round-trips however it is split', () => {
+void test('a stream round-trips however it is split', async () => {
   const piece = fc.oneof(
     fc.uint8Array({ maxLength: 300 }),
     fc.tuple(fc.nat(200_000), fc.nat(255)).map(([length, byte]) => Buffer.alloc(length, byte)),
   )
   const pieces = fc.array(piece, { maxLength: 6 })
-  fc.assert(
-    fc.property(pieces, fc.infiniteStream(fc.integer({ min: 1, max: 70_000 })), (plain, cuts) => {
+  await fc.assert(
+    fc.property(pieces, fc.iterator(fc.integer({ min: 1, max: 70_000 })), (plain, cuts) => {
       const encoder = new SnappyEncoder(codec)
       const stream = Buffer.concat(plain.flatMap((bytes) => encoder.encode(bytes)))
       const parts: Buffer[] = []

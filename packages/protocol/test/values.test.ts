@@ -55,8 +55,8 @@ test('durations', () => {
   ])
 })
 
-test('a formatted duration parses to the same value', () => {
-  fc.assert(
+test('a formatted duration parses to the same value', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: -9e12, max: 9e12 }),
       (ms) => parseDuration(formatDuration(ms)) === ms,
@@ -82,8 +82,8 @@ test('sizes', () => {
   assert.deepEqual([512, 1536, 2 ** 20 - 1].map(formatSize), ['512 B', '1.5 KiB', '1 MiB'])
 })
 
-test('a formatted size parses to within its rounding', () => {
-  fc.assert(
+test('a formatted size parses to within its rounding', async () => {
+  await fc.assert(
     fc.property(fc.nat(1e6), fc.nat(30), (digits, shift) => {
       const bytes = digits * 2 ** shift
       return Math.abs(parseSize(formatSize(bytes))! - bytes) <= bytes * 0.05
@@ -105,14 +105,14 @@ test('booleans and counts', () => {
   )
 })
 
-test('numbers and integers', () => {
+test('numbers and integers', async () => {
   check(
     parseNumber,
     { '-1.5': -1.5, '+.5': 0.5, '0.500': 0.5, '-0.0': 0 },
     '1.500|-2.000|1,5|.|1.|--1',
   )
   check(parseInteger, { '-1.0': -1, ' +1 ': 1, '-1_000': -1_000 }, '-1.5|-1.000|-|Infinity')
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer(),
       fc.constantFrom(0, 1, 2, 6),
@@ -122,8 +122,8 @@ test('numbers and integers', () => {
   )
 })
 
-test('a count with locale separators is never misread', () => {
-  fc.assert(
+test('a count with locale separators is never misread', async () => {
+  await fc.assert(
     fc.property(fc.nat(2_000), fc.constantFrom('de', 'en', 'fr', 'de-CH'), (thousands, locale) => {
       const count = thousands * 1_000
       return [count, undefined].includes(parseCount(count.toLocaleString(locale)))
@@ -165,19 +165,19 @@ test('only a time without a zone gets the local one', () => {
     assert.equal(withLocalZone(text), text)
 })
 
-test('a formatted time parses to the same instant in every zone', () => {
+test('a formatted time parses to the same instant in every zone', async () => {
   for (const zone of ['UTC', 'America/St_Johns', 'Asia/Kathmandu', 'Europe/Berlin']) {
     process.env['TZ'] = zone
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 4e12 }), (ms) => parseTime(formatTime(ms)) === ms),
       SEEDED,
     )
   }
 })
 
-test('no input makes a parser throw or return NaN', () => {
+test('no input makes a parser throw or return NaN', async () => {
   const unit = fc.constantFrom(...'0|19|.|,|_|-|+| |:|T|Z|h|ms|kb|2026-01-31|07:00'.split('|'))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit, maxLength: 6 }), (text) =>
       [parseCount(text), parseDuration(text), parseSize(text), parseTime(text, 0)].every(
         (value) => value === undefined || Number.isFinite(value),

@@ -3,10 +3,11 @@
 import { randomUUID } from 'node:crypto'
 
 import { withJobOptionNames } from './arguments/option-names.ts'
+import { addFamily } from './children.ts'
 import { ROUTING_KEY } from './connection/client-symbols.ts'
 import type { Clients, QueueConnector } from './connector.ts'
 import { replaceJob } from './job-calls.ts'
-import type { NewJob } from './new-job.ts'
+import { isSentAsCall, type NewJob } from './new-job.ts'
 import { routingKeyOf } from './routing.ts'
 import type { AddResult } from './types.ts'
 
@@ -24,6 +25,7 @@ export function addJob(
   job: NewJob,
 ): Promise<AddResult> {
   if (job.action === 'replace') return replaceJob(connector, job)
+  if (job.children !== undefined) return addFamily(connector, job)
   return producers!.use(async (producer) => {
     const { topic } = connector
     const { id, key, delayMs, body, hasGeneratedId } = job
@@ -82,18 +84,15 @@ function isPlain({ hasGeneratedId, key, delayMs, headers }: NewJob): boolean {
 }
 
 /**
- * Splits jobs into rounds. A replacement gets a round of its own, because it is an HTTP request and
- * would not keep its place among publishes over TCP.
+ * Splits jobs into rounds. A replacement or a job with children gets a round of its own, because it is
+ * an HTTP request and would not keep its place among publishes over TCP.
  */
 function* roundsOf(jobs: readonly NewJob[]): Generator<NewJob[]> {
   let round: NewJob[] = []
   let characters = 0
   for (const job of jobs) {
     const isFull = round.length === ROUND_JOBS || characters + job.body.length > ROUND_CHARACTERS
-    if (
-      round.length > 0 &&
-      (isFull || job.action === 'replace' || round[0]!.action === 'replace')
-    ) {
+    if (round.length > 0 && (isFull || isSentAsCall(job) || isSentAsCall(round[0]!))) {
       yield round
       round = []
       characters = 0

@@ -4,6 +4,7 @@ import {
   type Declaration,
   type Declared,
   isTemporary,
+  renewSchedules,
   type TotalResult,
 } from '@tsq/admin/api'
 import type { Answer, JobCaller } from '@tsq/admin/calls'
@@ -281,6 +282,15 @@ export class QueueConnector {
   watch(consumer: Consumer): void {
     watchConsumer(consumer, this.#connection!, (error) => this.#events.onError(error))
     consumer.on('connect', () => this.#on('doubt'))
+  }
+
+  /** Tells nsqd that a running worker still lists the queue's schedules. */
+  async renewSchedules(): Promise<void> {
+    const incarnations = this.#appliedOn
+    if (this.#state !== 'declared' || incarnations.size === 0) return
+    const { schedules, version } = await declarationOf(this.topic, this.#options, false)
+    const renewal = { schedules, version, appliedOn: Object.fromEntries(incarnations) }
+    await renewSchedules(this.#clients!.admin, this.topic, this.channel, renewal)
   }
 
   /** Resolves when the current attempt to declare the queue has succeeded or failed. */

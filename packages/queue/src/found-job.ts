@@ -31,6 +31,8 @@ export function foundJobOf(view: JobView): FoundJob {
     job.finished = new Date(view.finished)
     if (view.worker !== undefined) job.worker = view.worker
   }
+  if (view.children !== undefined) job.children = view.children
+  if (view.parent !== undefined) job.parent = view.parent
   if (view.progress_json !== undefined) job.progress = reportIn(view.progress_json)
   if (view.stopping === true) job.stopping = true
   if (view.result_json !== undefined) job.result = reportIn(view.result_json)

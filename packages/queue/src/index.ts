@@ -24,6 +24,9 @@ export type {
   CancelOptions,
   CancelResult,
   CheckedQueueOptions,
+  ChildCounts,
+  ChildOptions,
+  EndedChild,
   FoundJob,
   Job,
   JobCounts,
@@ -52,9 +55,19 @@ export type {
 export type { EmbeddedBroker } from './embedded-broker.ts'
 export { EventBus } from './events/event-bus.ts'
 export type {
+  ConsumeBatchOptions,
   ConsumeOptions,
+  EventBatchHandler,
   EventBusEvents,
   EventBusOptions,
+  EventConsumer,
   EventHandler,
   EventOptions,
 } from './events/types.ts'
+export type {
+  FoundSchedule,
+  ListSchedulesOptions,
+  SchedulePage,
+  ScheduleResult,
+  UnscheduleResult,
+} from './schedule-types.ts'

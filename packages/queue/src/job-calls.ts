@@ -10,9 +10,12 @@ import { kindOf } from '@tsq/protocol/calls'
 import { whereWarnings } from '@tsq/protocol/values'
 
 import { LIST_ADVICE } from './arguments/advice.ts'
+import { withResultOption } from './arguments/option-names.ts'
+import { childJobsOf, longestDelayIn } from './children.ts'
 import { ignoreDeparted, isRefusedWith } from './connection/failures.ts'
 import type { QueueConnector } from './connector.ts'
 import { foundJobOf } from './found-job.ts'
+import type { NewJob } from './new-job.ts'
 import { checkNames, refuse } from './options.ts'
 import type { StopResult } from './result-types.ts'
 import type { JobPage, ListOptions } from './support-types.ts'
@@ -85,13 +88,16 @@ export function replacementOf(
   }
 }
 
-export async function replaceJob(connector: QueueConnector, job: JobWrite): Promise<AddResult> {
-  const { id, delayMs } = job
-  const call = replacementOf(connector, job)
+export async function replaceJob(connector: QueueConnector, job: NewJob): Promise<AddResult> {
+  const { id, children } = job
+  const delayMs = children === undefined ? job.delayMs : longestDelayIn(children)
+  const call = { ...replacementOf(connector, job), children: children && childJobsOf(children) }
   // A stopped node may have the id, so wait for it. But go on without it after `timeoutMs`, or every
   // new id would be refused until an operator acts.
   const { result, warning } =
-    (await connector.call(call, delayMs).catch(ignoreDeparted)) ??
+    (await connector
+      .call(call, delayMs)
+      .catch((error) => ignoreDeparted(withResultOption(error)))) ??
     (await connector.request(({ caller }) => caller.ask(call, { ignoresDeparted: true }), delayMs))
   const status = result as AddResult['status']
   if (warning === undefined) return { id, status }

@@ -3,16 +3,17 @@
 import { setImmediate } from 'node:timers/promises'
 
 import type { Message } from '@tsq/client'
-import { sizeProblem } from '@tsq/protocol'
+import { CHILDREN_HEADER, PARENT_HEADER, sizeProblem } from '@tsq/protocol'
 import { guard, type Signature, checkCall } from '@tsq/protocol/calls'
 
 import { JOB_API, JOB_CALLS } from './arguments/api.ts'
 import { holdMsOf, retryAfterMsOf } from './arguments/delay.ts'
 import { warnOfUnnamedSchedule } from './arguments/likely-mistakes.ts'
+import { ChildIsPending, readChildren } from './children.ts'
 import type { QueueConnector } from './connector.ts'
 import { refuse } from './options.ts'
 import { reportText } from './reports.ts'
-import type { Duration, Job } from './types.ts'
+import type { Duration, EndedChild, Job } from './types.ts'
 
 /**
  * A job that holds its queue comes due this long before the hold ends, so that it is waiting by
@@ -86,13 +87,16 @@ export class MessageJob<Data> implements Job<Data> {
   get isLastAttempt(): boolean {
     if (this.#message.deadLetterReason !== undefined) return true
     if (this.#message.isPostponed === true) return false
-    const own = Number(this.#message.headers['##max_attempts'])
-    const max = own >= 0 ? own : this.#host.connector.attemptLimit.value
-    return max > 0 && this.attempts >= max
+    return this.#message.isLastOf(this.#host.connector.attemptLimit.value)
   }
 
   get key(): string | undefined {
     return this.#message.key
+  }
+
+  get parent(): string | undefined {
+    const parent = this.#message.headers[PARENT_HEADER]
+    return typeof parent === 'string' ? parent : undefined
   }
 
   get signal(): AbortSignal {
@@ -135,6 +139,22 @@ export class MessageJob<Data> implements Job<Data> {
       this.#message.requeue(delayMs - leadMs, { counts: false })
       return held
     })
+  }
+
+  get children(): Job['children'] {
+    const read = checking(JOB_CALLS.children, async (): Promise<EndedChild[]> => {
+      const message = this.#message
+      if (!(CHILDREN_HEADER in message.headers)) return []
+      try {
+        return await readChildren(this.#host.connector, message.id)
+      } catch (error) {
+        if (error instanceof ChildIsPending && !message.hasResponded)
+          message.requeue(error.waitMs, { counts: false })
+        throw error
+      }
+    })
+    // A wrong argument rejects, as in every other call that is awaited.
+    return (async (...given: []) => await read(...given)) as Job['children']
   }
 
   get updateProgress(): (progress: unknown) => Promise<void> {

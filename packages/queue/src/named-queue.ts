@@ -5,11 +5,13 @@ import type { EventEmitter } from 'node:events'
 import type { Schema } from '@tsq/client'
 
 import { Queue } from './queue.ts'
+import type { ScheduleResult } from './schedule-types.ts'
 import type { JobPage, ListOptions } from './support-types.ts'
 import type {
   AddOptions,
   AddResult,
   CheckedQueueOptions,
+  ChildOptions,
   FoundJob,
   Job,
   JobOptions,
@@ -56,15 +58,15 @@ export interface NamedQueue<Jobs, Parsed = Jobs>
   extends
     Omit<
       Queue<Jobs[keyof Jobs]>,
-      'add' | 'addBulk' | 'work' | 'find' | 'list' | keyof EventEmitter
+      'add' | 'addBulk' | 'work' | 'find' | 'list' | 'schedule' | keyof EventEmitter
     >,
     EventEmitter<QueueEvents<unknown, NamedJob<Parsed>>> {
   add<Name extends keyof Jobs>(
     data: Jobs[Name],
-    options: AddOptions & { readonly name: Name },
+    options: AddOptions<ChildOptions & NamedData<Jobs>> & { readonly name: Name },
   ): Promise<AddResult>
   addBulk(
-    jobs: readonly (JobOptions & NamedData<Jobs>)[],
+    jobs: readonly (JobOptions<ChildOptions & NamedData<Jobs>> & NamedData<Jobs>)[],
     options?: Pick<AddOptions, 'transaction'>,
   ): Promise<AddResult[]>
   work(
@@ -73,6 +75,7 @@ export interface NamedQueue<Jobs, Parsed = Jobs>
       | { readonly [Name in keyof Parsed]: (job: NamedJob<Parsed, Name>) => unknown },
     options?: WorkOptions,
   ): QueueWorker
+  schedule(id: string, options: QueueSchedule & NamedData<Jobs>): Promise<ScheduleResult>
   find(id: string): Promise<FoundNamedJob<Jobs> | undefined>
   list(
     options?: ListOptions,

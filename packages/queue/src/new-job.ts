@@ -4,20 +4,22 @@ import { randomUUID } from 'node:crypto'
 
 import { ArgumentError } from '@tsq/client'
 import type { JobWrite } from '@tsq/outbox'
-import { MAX_PRIORITY, RUN_TIME_HEADER } from '@tsq/protocol'
-import { kindOf } from '@tsq/protocol/calls'
+import { MAX_CHILDREN, MAX_PRIORITY, RUN_TIME_HEADER } from '@tsq/protocol'
+import { isOptions, kindOf } from '@tsq/protocol/calls'
 
+import { CHILD_ADVICE } from './arguments/advice.ts'
 import { delayMsOf } from './arguments/delay.ts'
 import { warnOfMissingPart } from './arguments/likely-mistakes.ts'
 import { RUN_TIME_SYNTAX, runTimeOf } from './arguments/run-time.ts'
 import type { QueueConnector } from './connector.ts'
 import type { OnDemandSetting } from './on-demand-settings.ts'
-import { checkText, jsonOf, refuse } from './options.ts'
+import { checkNames, checkText, jsonOf, refuse } from './options.ts'
 import { RETRY_SYNTAX, retryOf, warnOfRetryAsCount } from './retry.ts'
-import type { JobOptions } from './types.ts'
+import type { ChildOptions, JobOptions } from './types.ts'
 
 export const JOB_OPTIONS =
-  'name id reuseId delay key replace priority attempts retry maxRunTime'.split(' ')
+  'name id reuseId delay key replace priority attempts retry maxRunTime children'.split(' ')
+const CHILD_FIELDS = 'data name delay key priority attempts retry maxRunTime'.split(' ')
 const MAX_ATTEMPTS = 65_535
 /** The headers that nsqd reads only with a setting. */
 const SETTING_FOR: Readonly<Record<string, OnDemandSetting>> = {
@@ -30,6 +32,8 @@ export interface NewJob extends JobWrite {
   readonly body: string
   /** Whether the queue made up a random id, in which case no other job can have it. */
   readonly hasGeneratedId: boolean
+  /** Their ids are not used, since nsqd names a child. */
+  readonly children?: readonly NewJob[] | undefined
 }
 
 /** @throws {ArgumentError} */
@@ -42,13 +46,8 @@ export function newJob(connector: QueueConnector, data: unknown, options: JobOpt
   if (typeof reuseId !== 'boolean') refuse('reuseId must be true or false')
   if (replace && id === undefined) refuse('replace needs an id')
   if (reuseId && id === undefined) refuse('reuseId needs an id')
-  const body = jsonOf(data)
-  const max = connector.maxMessageBytes
-  if (3 * body.length > max && Buffer.byteLength(body) > max) {
-    const text = `job too big ${Buffer.byteLength(body)} > ${max} (see the option maxMessageBytes)`
-    throw new ArgumentError('ERR_BODY_TOO_BIG', text)
-  }
-  return {
+  const body = bodyOf(connector, data)
+  const job: NewJob = {
     action: replace ? 'replace' : 'add',
     id: id ?? randomUUID(),
     hasGeneratedId: id === undefined,
@@ -56,6 +55,44 @@ export function newJob(connector: QueueConnector, data: unknown, options: JobOpt
     key,
     ...deliveryOf(connector, options),
   }
+  const { children } = options
+  if (children === undefined) return job
+  if (options.delay !== undefined)
+    refuse('a job with children runs when they have ended; give the delay to the children')
+  if (!Array.isArray(children) || children.length > MAX_CHILDREN)
+    refuse(`children must be an array of up to ${MAX_CHILDREN} jobs, each as { data, name }`)
+  return { ...job, children: Array.from(children, (child) => newChild(connector, child)) }
+}
+
+function newChild(connector: QueueConnector, child: ChildOptions): NewJob {
+  if (!isOptions(child)) refuse(`children takes each job as { data, name }, not ${kindOf(child)}`)
+  checkNames(child, CHILD_FIELDS, CHILD_ADVICE)
+  const { data, key } = child as ChildOptions
+  if (data === undefined)
+    refuse('the data of a child cannot be undefined; children takes each job as { data, name }')
+  if (key !== undefined) checkLabel('key', key)
+  const body = bodyOf(connector, data)
+  return { action: 'add', id: '', hasGeneratedId: true, body, key, ...deliveryOf(connector, child) }
+}
+
+function bodyOf({ maxMessageBytes: max }: QueueConnector, data: unknown): string {
+  const body = jsonOf(data)
+  if (3 * body.length > max && Buffer.byteLength(body) > max) {
+    const text = `job too big ${Buffer.byteLength(body)} > ${max} (see the option maxMessageBytes)`
+    throw new ArgumentError('ERR_BODY_TOO_BIG', text)
+  }
+  return body
+}
+
+/** The jobs, each followed by its children. */
+export function withChildren(jobs: readonly NewJob[]): readonly NewJob[] {
+  if (jobs.every(({ children }) => children === undefined)) return jobs
+  return jobs.flatMap((job) => [job, ...(job.children ?? [])])
+}
+
+/** Whether a job is sent as a call over HTTP, and so does not keep its place among publishes. */
+export function isSentAsCall({ action, children }: NewJob): boolean {
+  return action === 'replace' || children !== undefined
 }
 
 /** The delay and the headers that stand for a job's options. @throws {ArgumentError} */
@@ -112,7 +149,7 @@ function checkInteger(name: string, value: number, min: number, max: number): vo
 /** The settings without which nsqd would ignore some option of these jobs. */
 export function settingsFor(jobs: readonly NewJob[]): Set<OnDemandSetting> | undefined {
   let settings: Set<OnDemandSetting> | undefined
-  for (const { headers } of jobs) {
+  for (const { headers } of withChildren(jobs)) {
     for (const name in headers) {
       const setting = SETTING_FOR[name]
       if (setting !== undefined) (settings ??= new Set()).add(setting)

@@ -3,7 +3,13 @@
 import { ArgumentError, encodeJson, OptionError } from '@tsq/client'
 import { connectionProblems, type Declaration } from '@tsq/admin/api'
 import { DEFAULTS, REQUIRED, SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
-import { isObject, parseChannelName, parseExactJson, parseTopicName } from '@tsq/protocol'
+import {
+  isObject,
+  parseChannelName,
+  parseExactJson,
+  parseTopicName,
+  type ScheduleFields,
+} from '@tsq/protocol'
 import {
   type Advice,
   isOptions,
@@ -102,21 +108,8 @@ export function checkOptions(name: string, options: AnyOptions): void {
     settings === undefined || settings === null || isOptions(settings),
     `settings must be an object such as { ttl: '1h' }, not ${kindOf(settings)}`,
   )
-  for (const [key, one] of Object.entries(schedules ?? {})) {
-    expect(
-      isObject(one) && one['data'] !== undefined,
-      `schedule ${key} needs data, as in { cron: '0 2 * * *', data }`,
-    )
-    problems.push(...unknownIn(isObject(one) ? one : {}, SCHEDULE_OPTIONS, SCHEDULE_ADVICE))
-    const { priority = 0, attempts = 1, retry = 0, maxRunTime = '1s' } = one ?? {}
-    expect(Number.isInteger(priority), `schedule ${key}: priority must be an integer`)
-    expect(
-      Number.isInteger(attempts) && attempts > 0,
-      `schedule ${key}: attempts must be an integer from 1`,
-    )
-    expect(retryOf(retry) !== undefined, `schedule ${key}: ${RETRY_SYNTAX}`)
-    expect(runTimeOf(maxRunTime) !== undefined, `schedule ${key}: ${RUN_TIME_SYNTAX}`)
-  }
+  for (const [key, one] of Object.entries(schedules ?? {}))
+    problems.push(...scheduleProblems(key, one))
   problems.push(...schemasProblems(options))
   if (connection !== undefined) problems.push(...connectionProblems(connection))
   if (problems.length > 0) throw new OptionError(problems)
@@ -130,6 +123,25 @@ function resultProblems({ keepResults, resultSchema, leases }: AnyOptions): stri
     return ['keepResults needs leases, since only their finishes are confirmed; omit leases: false']
   const isSchema = resultSchema === undefined || resultSchema?.['~standard']?.version === 1
   return isSchema ? [] : ['resultSchema is no Standard Schema']
+}
+
+export function scheduleProblems(key: string, schedule: QueueSchedule): string[] {
+  const problems: string[] = []
+  const expect = (isValid: boolean, text: string): unknown => isValid || problems.push(text)
+  expect(
+    isObject(schedule) && schedule['data'] !== undefined,
+    `schedule ${key} needs data, as in { cron: '0 2 * * *', data }`,
+  )
+  problems.push(...unknownIn(isObject(schedule) ? schedule : {}, SCHEDULE_OPTIONS, SCHEDULE_ADVICE))
+  const { priority = 0, attempts = 1, retry = 0, maxRunTime = '1s' } = schedule ?? {}
+  expect(Number.isInteger(priority), `schedule ${key}: priority must be an integer`)
+  expect(
+    Number.isInteger(attempts) && attempts > 0,
+    `schedule ${key}: attempts must be an integer from 1`,
+  )
+  expect(retryOf(retry) !== undefined, `schedule ${key}: ${RETRY_SYNTAX}`)
+  expect(runTimeOf(maxRunTime) !== undefined, `schedule ${key}: ${RUN_TIME_SYNTAX}`)
+  return problems
 }
 
 export function limitProblems(options: Pick<AnyOptions, (typeof LIMITS)[number]>): string[] {
@@ -242,42 +254,43 @@ export async function declarationOf(
   const usual = isEmbedded ? DEFAULTS : SERVER_DEFAULTS
   if (options.schedules === undefined) return { settings, defaults: usual, version }
   const schedules: Record<string, Record<string, unknown>> = {}
-  for (const [name, schedule] of Object.entries(options.schedules)) {
-    const {
-      data,
-      name: jobName,
-      priority,
-      attempts,
-      retry,
-      every,
-      maxMissed,
-      maxRunTime,
-      ...rest
-    } = schedule
-    const body = jsonOf(data)
-    const example = body
-      .replaceAll('{{due}}', new Date().toISOString())
-      .replaceAll('{{due_ms}}', String(Date.now()))
-    const schema = schemaFor(options, jobName)
-    if (schema !== undefined) await encodeJson({ topic, schema }, parseExactJson(example))
+  for (const [name, schedule] of Object.entries(options.schedules))
     schedules[`${topic}.${name}`] = {
-      ...rest,
-      every: typeof every === 'number' ? `${every}ms` : every,
-      body,
-      job_name: jobName,
-      priority: priority || undefined,
-      max_attempts: attempts,
-      retry: retryOf(retry),
-      max_run_time: runTimeOf(maxRunTime),
-      max_missed: maxMissed,
+      ...(await fieldsOf(topic, schedule, schemaFor(options, schedule.name))),
     }
-  }
   const defaults = { ...usual, ...settingsNeededBy(Object.values(options.schedules)) }
   return { settings, defaults, schedules, version }
 }
 
+/** A schedule as nsqd takes it. @throws {ValidationError} if its data does not match the schema. */
+export async function fieldsOf(
+  topic: string,
+  schedule: QueueSchedule,
+  schema: ReturnType<typeof schemaFor>,
+): Promise<ScheduleFields> {
+  const { data, name, priority, attempts, retry, every, maxMissed, maxRunTime, ...rest } = schedule
+  const body = jsonOf(data)
+  if (schema !== undefined) {
+    const example = body
+      .replaceAll('{{due}}', new Date().toISOString())
+      .replaceAll('{{due_ms}}', String(Date.now()))
+    await encodeJson({ topic, schema }, parseExactJson(example))
+  }
+  return {
+    ...rest,
+    every: typeof every === 'number' ? `${every}ms` : every,
+    body,
+    job_name: name,
+    priority: priority || undefined,
+    max_attempts: attempts,
+    retry: retryOf(retry),
+    max_run_time: runTimeOf(maxRunTime),
+    max_missed: maxMissed,
+  }
+}
+
 /** The settings without which nsqd would ignore some option of these schedules. */
-function settingsNeededBy(schedules: readonly QueueSchedule[]): Record<string, string> {
+export function settingsNeededBy(schedules: readonly QueueSchedule[]): Record<string, string> {
   const hasRetries = schedules.some(({ attempts, retry }) => (attempts ?? retry) !== undefined)
   return {
     ...(schedules.some(({ priority }) => priority) && { priorities: 'yes' }),

@@ -27,6 +27,7 @@ import { KeyUseCheck } from './arguments/key-use.ts'
 import { MissingKeyCheck } from './arguments/missing-key.ts'
 import { hasSchema, parseWith, schemaFor, withSchemas } from './arguments/schemas.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
+import { familyInRow, rowOfFamily } from './children.ts'
 import { holdUntil, isPaused, setPaused } from './control.ts'
 import { DrainWatcher } from './draining.ts'
 import { EndedRuns } from './ended-runs.ts'
@@ -40,7 +41,14 @@ import {
   listJobs,
   retryJob,
 } from './job-calls.ts'
-import { JOB_OPTIONS, type NewJob, newJob, settingsFor } from './new-job.ts'
+import {
+  isSentAsCall,
+  JOB_OPTIONS,
+  type NewJob,
+  newJob,
+  settingsFor,
+  withChildren,
+} from './new-job.ts'
 import { OpenCalls } from './open-calls.ts'
 import { checkNames, checkOptions, checkText, refuse } from './options.ts'
 import { OwnRunTimeCheck } from './own-run-time.ts'
@@ -53,6 +61,15 @@ import type {
   WatchedJob,
   WatchOptions,
 } from './result-types.ts'
+import { checkScheduleId, ScheduleCalls } from './schedule-calls.ts'
+import { ScheduleRenewal } from './schedule-renewal.ts'
+import type {
+  FoundSchedule,
+  ListSchedulesOptions,
+  SchedulePage,
+  ScheduleResult,
+  UnscheduleResult,
+} from './schedule-types.ts'
 import type {
   DropResult,
   JobChanges,
@@ -77,6 +94,7 @@ import type {
   JobOptions,
   QueueEvents,
   QueueOptions,
+  QueueSchedule,
   QueueWorker,
   WorkOptions,
 } from './types.ts'
@@ -128,7 +146,10 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
   readonly #watching: Watching
   readonly #ownRunTime = new OwnRunTimeCheck()
   readonly #keyUse: KeyUseCheck
+  readonly #schedules: ScheduleCalls
   readonly #missingKey = new MissingKeyCheck()
+  /** Undefined without declared schedules, and with an embedded broker, which one release has to itself. */
+  readonly #renewal: ScheduleRenewal | undefined
   readonly #releaseClock: (() => void) | undefined
   /** Resolves when the latest add has reached the producer, or has failed before reaching it. */
   #lastSent: Promise<void> = Promise.resolve()
@@ -160,6 +181,9 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
       onWarning: (text) => void this.#events.report(text, 'warning', text),
     })
     this.#keyUse = new KeyUseCheck(this.#connector, name, options)
+    this.#schedules = new ScheduleCalls(this.#connector, options, this.#keyUse)
+    const renews = options.schedules !== undefined && this.#connector.broker === undefined
+    this.#renewal = renews ? new ScheduleRenewal(this.#connector) : undefined
     this.#drains = new DrainWatcher()
     this.#ended = new EndedRuns(this.#connector)
     const rows = this.#outbox
@@ -262,9 +286,13 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
       onFailed: (error, job, isDeliberate) => this.#onFailed(error, job, isDeliberate),
       onError: (error) => this.#onError(error),
       onWarning: (text) => void this.#events.report(text, 'warning', text),
-      onClosed: () => void this.#workers.delete(worker),
+      onClosed: () => {
+        this.#workers.delete(worker)
+        if (this.#workers.size === 0) this.#renewal?.stop()
+      },
     })
     this.#workers.add(worker)
+    this.#renewal?.start()
     this.#idleListener.stop()
     this.#closedAtOnce.onStart('queue.work')
     return worker
@@ -336,11 +364,22 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
     const row = (await this.#outbox!.read([id])).get(id)
     if (row === undefined) return findJob(this.#connector, id)
     if (row.isCancelled) return this.#despiteCancellation(id)
-    const data = dataOf(row.body)
+    const family = familyInRow(row)
+    const data = dataOf((family ?? row).body)
+    const children = family && { children: { total: family.children.length, ended: 0 } }
     const labels = labelsOf({ ...row.headers, '##key': row.key })
     const addedMs = Number(row.headers['##added'])
     const times = { due: row.due, ...(addedMs > 0 && { added: new Date(addedMs) }) }
-    return { id, state: 'outbox', data, attempts: 0, error: undefined, ...times, ...labels }
+    return {
+      id,
+      state: 'outbox',
+      data,
+      attempts: 0,
+      error: undefined,
+      ...times,
+      ...labels,
+      ...children,
+    }
   }
 
   /** What `find` will say once the relay has applied the job's cancellation. */
@@ -487,14 +526,55 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
     return (await this.#inOrder('request', [`id ${id}`], drop)).result as DropResult
   }
 
+  /**
+   * Adds or replaces a schedule, which adds a job at each due time until {@link unschedule}. Setting the
+   * same one again changes nothing. The option `schedules` never touches it.
+   *
+   * ```ts
+   * await digests.schedule(`digest:${user}`, { cron: '0 9 * * *', zone, data: { user } })
+   * ```
+   *
+   * @throws {ValidationError} if the data does not match the schema.
+   */
+  async schedule(id: string, options: QueueSchedule<Input>): Promise<ScheduleResult> {
+    this.#schedules.check(id, options)
+    return this.#inOrder('request', [`schedule ${id}`], () => this.#schedules.set(id, options))
+  }
+
+  /**
+   * Removes a schedule. It adds no job after this has resolved, but its earlier jobs stay. If it has
+   * the option `id`, `cancel(id)` removes the pending one.
+   */
+  async unschedule(id: string): Promise<UnscheduleResult> {
+    checkScheduleId(id)
+    return this.#inOrder('request', [`schedule ${id}`], () => this.#schedules.remove(id))
+  }
+
+  /** Looks up a schedule that {@link schedule} has added. */
+  async findSchedule(id: string): Promise<FoundSchedule<Input> | undefined> {
+    checkScheduleId(id)
+    const found = await this.#inOrder('read', [`schedule ${id}`], () => this.#schedules.find(id))
+    return found as FoundSchedule<Input> | undefined
+  }
+
+  /** Lists a page of the schedules that {@link schedule} has added. */
+  async listSchedules(options: ListSchedulesOptions = {}): Promise<SchedulePage<Input>> {
+    return this.#track(() => this.#schedules.list(options) as Promise<SchedulePage<Input>>)
+  }
+
   /** Counts the jobs in each state. Waits for a failover, and rejects if a node stays unreachable. */
   async counts(): Promise<JobCounts> {
     const answer = await this.#track(() => countJobs(this.#connector))
     const { waiting, delayed, running, dead, finished } = answer.counts!
-    const counts =
-      finished === undefined
-        ? { waiting, delayed, running, dead }
-        : { waiting, delayed, running, dead, finished }
+    const waitingForChildren = answer.counts!.waiting_for_children
+    const counts = {
+      waiting,
+      delayed,
+      ...(waitingForChildren !== undefined && { waitingForChildren }),
+      running,
+      dead,
+      ...(finished !== undefined && { finished }),
+    }
     return this.#counts++ < EXPLAINED_OBJECTS ? explainCounts(counts) : counts
   }
 
@@ -588,7 +668,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
   #addAtOnce(job: NewJob): Promise<AddResult> | undefined {
     const connector = this.#connector
     const { clients } = connector
-    if (clients === undefined || this.#unsent > 0 || job.action === 'replace') return undefined
+    if (clients === undefined || this.#unsent > 0 || isSentAsCall(job)) return undefined
     if (this.#outbox !== undefined || hasSchema(this.#options)) return undefined
     const jobs = [job]
     if (this.#keyUse.isInDoubt(jobs) || settingsFor(jobs) !== undefined) return undefined
@@ -618,15 +698,14 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
       return this.#track(async () => {
         const validating = this.#validate(jobs)
         if (validating !== undefined) await validating
-        if (this.#keyUse.isInDoubt(jobs)) await this.#keyUse.checkIfReachable()
+        if (this.#keyUse.isInDoubt(withChildren(jobs))) await this.#keyUse.checkIfReachable()
         await this.#write(transaction, jobs)
         this.#enableLater(jobs)
         return jobs.map(({ id }) => ({ id, status: 'outbox' }))
       })
     }
     const names = this.#namesOf(jobs)
-    if (jobs.every(({ action }) => action === 'replace'))
-      return this.#inOrder('request', names, () => this.#send(jobs))
+    if (jobs.every(isSentAsCall)) return this.#inOrder('request', names, () => this.#send(jobs))
     // Each add waits for the previous one to reach the producer. So jobs are sent in the order of
     // their calls, however long each takes to validate.
     const before = this.#lastSent
@@ -657,13 +736,13 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
     onSent?: () => void,
   ): Promise<AddResult[]> {
     await this.#validate(jobs)
-    if (this.#keyUse.isInDoubt(jobs)) await this.#keyUse.check()
+    if (this.#keyUse.isInDoubt(withChildren(jobs))) await this.#keyUse.check()
     const enabling = this.#enable(jobs)
     if (enabling !== undefined) await enabling
     const diverted = await this.#divert(jobs)
     const direct = diverted.size > 0 ? jobs.filter((job) => !diverted.has(job)) : jobs
     const clients = direct.length > 0 && (await this.#connector.ready())
-    this.#ownRunTime.check(this.#connector, direct)
+    this.#ownRunTime.check(this.#connector, withChildren(direct))
     this.#missingKey.check(this.#connector, direct[0])
     await turn
     // The next add can be released before this one is sent. The next add resumes only at this
@@ -695,8 +774,9 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
   }
 
   /** Checks the jobs' data against the schema. Returns undefined if they pass without an await. */
-  #validate(jobs: readonly NewJob[]): Promise<unknown> | undefined {
+  #validate(parents: readonly NewJob[]): Promise<unknown> | undefined {
     if (!hasSchema(this.#options)) return undefined
+    const jobs = withChildren(parents)
     const schemas = jobs.map(({ headers }) => schemaFor(this.#options, headers?.['name'])!)
     const results = jobs.map(({ body }, i) =>
       schemas[i]!['~standard'].validate(parseExactJson(body)),
@@ -736,10 +816,13 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
 
   async #write(
     transaction: OutboxTransaction | undefined,
-    jobs: readonly JobWrite[],
+    given: readonly (JobWrite | NewJob)[],
   ): Promise<void> {
     if (this.#outbox === undefined)
       refuse('a transaction needs the queue option outbox: { db, table }')
+    const jobs = given.map((job) =>
+      'children' in job ? rowOfFamily(this.#connector, this.#options, job) : job,
+    )
     const added = { '##added': String(Math.floor(this.#connector.nowMs)) }
     const rows = jobs.map(({ action, id, key, delayMs, body, headers }) => ({
       action,

@@ -2,11 +2,10 @@
 // adds that are in flight together would then reach their partition through different nodes, in any order.
 
 import { valueInBody } from '@tsq/admin/api'
+import { isBeyondOnePointer } from '@tsq/protocol'
 
 import type { QueueConnector } from './connector.ts'
 import type { NewJob } from './new-job.ts'
-
-const POINTER_PREFIX = 'json:/'
 
 /**
  * The value of `orderBy` in a job's data, if the pool must route by that. Without partitions it must
@@ -14,7 +13,8 @@ const POINTER_PREFIX = 'json:/'
  */
 export function routingKeyOf(connector: QueueConnector, { key, body }: NewJob): string | undefined {
   const { orderBy } = connector
-  if (key !== undefined || !orderBy?.startsWith(POINTER_PREFIX) || !connector.isPartitioned)
-    return undefined
+  if (key !== undefined || orderBy === undefined || !connector.isPartitioned) return undefined
+  // One connection keeps any order.
+  if (isBeyondOnePointer(orderBy)) return connector.topic
   return valueInBody(orderBy, body)
 }

@@ -18,6 +18,8 @@ const FIELDS = optionsOf({
   attempts: ['an integer', Number.isInteger],
   isLastAttempt: RULES.boolean,
   key: RULES.string,
+  parent: RULES.string,
+  children: RULES.function,
   signal: RULES.signal,
   message: RULES.object,
   deadLetter: RULES.function,
@@ -51,6 +53,8 @@ export function createTestJob<Data, const Name extends string | undefined = unde
   const { message = messageOf(values) } = fields
   return {
     isLastAttempt: false,
+    parent: undefined,
+    children: () => Promise.resolve([]),
     deadLetter: (reason) => message.deadLetter(reason),
     postpone: (delay) => message.requeue(retryAfterMsOf(delay, Date.now()), { counts: false }),
     holdQueue: (delay) =>

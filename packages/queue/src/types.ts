@@ -75,12 +75,12 @@ export interface QueueOptions<Input = unknown, Output = Input, Result = unknown>
    */
   readonly retry?: Duration | null | undefined
   /** Jobs with the same `key`, or the same value at this path, run one at a time and in order. */
-  readonly orderBy?: 'key' | `json:/${string}` | null | undefined
+  readonly orderBy?: 'key' | `json:/${string}` | `header:${string}` | null | undefined
   /**
    * Shares the workers fairly between groups of jobs with the same `key`, or the same value at this
    * path.
    */
-  readonly fairBy?: 'key' | `json:/${string}` | null | undefined
+  readonly fairBy?: 'key' | `json:/${string}` | `header:${string}` | null | undefined
   /** The most jobs that start in the whole queue: a number per second, or a quota such as `100/h` or `10/5s`. */
   readonly rate?: number | string | null | undefined
   /** Whether `rate` applies to all nsqd together, as by default, or to each of them. */
@@ -169,7 +169,7 @@ export interface KeepDead {
   readonly for?: string | undefined
 }
 
-export interface JobOptions {
+export interface JobOptions<Child = ChildOptions> {
   /** What kind of job it is, in up to 256 bytes. A worker can have a handler for each name. */
   readonly name?: string | undefined
   /**
@@ -210,9 +210,37 @@ export interface JobOptions {
    * A replacement that goes through the outbox always does that.
    */
   readonly replace?: boolean | 'after' | undefined
+  /**
+   * Up to 10,000 jobs that are added atomically with this one. This job runs once every child has ended,
+   * also if some are dead, and reads them with `job.children()`. It takes no `delay`, and its queue
+   * needs `keepResults` and no `orderBy`. Cancelling or replacing it cancels its children.
+   */
+  readonly children?: readonly Child[] | undefined
 }
 
-export interface AddOptions extends JobOptions {
+/** A child of a job. nsqd gives it an id. It has its parent's `key` unless it names one, and no other option of the parent. */
+export interface ChildOptions<Data = unknown> extends Omit<
+  JobOptions<never>,
+  'id' | 'reuseId' | 'replace' | 'children'
+> {
+  readonly data: Data
+}
+
+/** A child as its parent reads it. One that is `finished` has its result; one that is `lost` has ended without one. */
+export interface EndedChild<Input = unknown, Result = unknown> extends Omit<
+  FoundJob<Input, Result>,
+  'state'
+> {
+  readonly state: 'finished' | 'dead' | 'lost' | RemovedState
+}
+
+/** How many of a job's children have ended, in any way. */
+export interface ChildCounts {
+  readonly total: number
+  readonly ended: number
+}
+
+export interface AddOptions<Child = ChildOptions> extends JobOptions<Child> {
   /**
    * A transaction of pg, Prisma, Drizzle, Knex, Kysely, TypeORM or postgres.js. The job exists only
    * if the transaction commits.
@@ -284,8 +312,12 @@ export interface FoundJob<Input = unknown, Result = unknown> {
   readonly finished?: Date
   /** The worker that ran it last. Present only with a record. */
   readonly worker?: string
-  /** When a delayed job or a retry is due. */
+  /** When a delayed job or a retry is due. Undefined for a job that is delayed until its children have ended. */
   readonly due: Date | undefined
+  /** Present for a job that was added with children. It is `delayed` until all of them have ended. */
+  readonly children?: ChildCounts
+  /** Present for a child: the id of its parent. */
+  readonly parent?: string
   /** Present if the job has one, unless nsqd no longer has its data. */
   readonly name?: string
   readonly key?: string
@@ -320,6 +352,8 @@ export interface Job<Data = unknown> {
   /** Whether the job becomes a dead letter if this attempt fails. It follows `deadLetter()` and `postpone()`. */
   readonly isLastAttempt: boolean
   readonly key: string | undefined
+  /** The id of the job whose child this is. */
+  readonly parent: string | undefined
   /** Aborts when this run should stop: when the job is cancelled, at `max_run_time`, or without nsqd. */
   readonly signal: AbortSignal
   readonly message: Message<Data>
@@ -342,6 +376,12 @@ export interface Job<Data = unknown> {
    * throws at once for a value that is no JSON. A larger value is left out, and emitted as `error`.
    */
   readonly updateProgress: (progress: unknown) => Promise<void>
+  /**
+   * Reads the job's children in the order in which they were given, each with its `state`, and its
+   * `result` or `error`. The list is empty for a job without children. The types are not checked.
+   * If a child is being retried, it postpones the job and rejects.
+   */
+  readonly children: <Result = unknown, Input = unknown>() => Promise<EndedChild<Input, Result>[]>
 }
 
 /** A handler that postpones its job, or makes it a dead letter, returns nothing. */
@@ -352,8 +392,10 @@ export type JobHandler<Data = unknown, Result = unknown> = (
 /** How many jobs nsqd has in each state. Those in the outbox are not counted. */
 export interface JobCounts {
   readonly waiting: number
-  /** Includes the jobs that wait for a retry. */
+  /** Includes the jobs that wait for a retry, or for their children. */
   readonly delayed: number
+  /** How many of the delayed jobs wait for their children; absent if none does. */
+  readonly waitingForChildren?: number
   readonly running: number
   readonly dead: number
   /** The records of `keepFinished`; absent without that option. */

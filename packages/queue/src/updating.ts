@@ -6,6 +6,7 @@ import type { OutboxJobs } from '@tsq/outbox'
 import { parseExactJson, RUN_TIME_HEADER } from '@tsq/protocol'
 
 import { JOB_ADVICE } from './arguments/advice.ts'
+import { familyInRow } from './children.ts'
 import { Unsettled } from './connection/failures.ts'
 import type { QueueConnector } from './connector.ts'
 import { replacementOf } from './job-calls.ts'
@@ -25,6 +26,9 @@ export const CHANGE_ADVICE = {
   ...JOB_ADVICE,
   'id name key': 'to change that, add the job again with replace: true',
 }
+
+const IN_FAMILY =
+  'is a parent or a child, and an update would take it out of its family; add the parent again with replace: true'
 
 /** How often a job's row is read again because another call has changed it. */
 const MAX_ROW_READS = 20
@@ -56,6 +60,7 @@ export async function updateRow(
     const delayMs = keepsDelay ? row.delayMs || undefined : changed.delayMs
     // The job is due already. A replacement could only make it run twice.
     if (changesOnlyDelay && delayMs === undefined && row.delayMs === 0) return 'outbox'
+    if (familyInRow(row) !== undefined) refuse(`job ${id} ${IN_FAMILY}`)
     await validateFor?.(row.headers['name'])
     const body = changes.data === undefined ? row.body : changed.body
     if (body === undefined) refuse(`job ${id} has binary data, so an update must replace that too`)
@@ -91,6 +96,7 @@ export function updateJob(
     if (job?.state !== 'waiting' && job?.state !== 'delayed') return state as UpdateResult
     // Such a job is stored only for other channels.
     if (job.attempts === undefined) return 'not_found'
+    if (job.children !== undefined || job.parent !== undefined) refuse(`job ${id} ${IN_FAMILY}`)
     const headers = parseExactJson(job.headers_json ?? '{}') as Record<string, unknown>
     if (String(headers['##id']) !== id) refuse(`job ${id} was added without an id of its own`)
     const keepsData = changes.data === undefined

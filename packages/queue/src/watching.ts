@@ -118,19 +118,19 @@ export class Watching {
     await this.#host.afterEarlierCalls(id)
     if (this.#host.isInOutbox !== undefined) await this.#outlastOutbox(wait)
     const steps: FollowSteps = {
-      async follow(options) {
+      async follow(watch, options) {
         const { caller } = connector.clients ?? (await connector.ready())
-        return caller.follow({ topic, channel, id, for: wait.for }, options)
+        return caller.follow(watch, options)
       },
       beforeRetry(thrown, retries, sinceMs) {
         const error = isUndeclared(thrown) ? new Unsettled((thrown as Error).message) : thrown
         return connector.beforeRetry(withResultOption(error), retries, sinceMs)
       },
       // This call waits for a failover, and declares a deleted queue again.
-      isPending: async () =>
-        isPendingState((await connector.call({ op: 'find', topic, channel, id })).job?.state),
+      isPending: async (find) => isPendingState((await connector.call(find)).job?.state),
     }
-    return followToEnd(steps, {
+    const watch = { topic, channel, id, for: wait.for }
+    return followToEnd(steps, watch, {
       signal,
       onChange: onChange && (({ job }) => onChange(watchedJobOf(job!))),
     })

@@ -9,6 +9,7 @@ import { EXPLAINED_OBJECTS, explainJob, warnOfUnrecoverable } from './arguments/
 import { DrainWatcher } from './draining.ts'
 import { type JobHost, MessageJob } from './job.ts'
 import { refuse } from './options.ts'
+import { ChildIsPending } from './children.ts'
 import type { QueueConnector } from './connector.ts'
 import { withResult } from './reports.ts'
 import type { Job, JobHandler, QueueWorker } from './types.ts'
@@ -20,12 +21,20 @@ const WORKER_LOST = 'its worker crashed or fell silent during the last attempt'
 /** Returns the handler for a job; undefined if its name has none. */
 type HandlerFinder<Data> = (job: Job<Data>) => JobHandler<Data> | undefined
 
+export interface BatchSettings<Data> {
+  readonly size: number
+  readonly waitMs: number | undefined
+  handle(messages: Message<Data>[]): unknown
+}
+
 export interface WorkerSettings<Data> {
   readonly options: Pick<ConsumerOptions<Data>, 'topic' | 'schema' | 'closeTimeoutMs' | 'leases'>
   readonly concurrency: number
   readonly resultSchema: Schema | undefined
   readonly hasUnnamedSchedule: boolean
   readonly findHandler: HandlerFinder<Data>
+  /** Runs batches instead of the handlers of {@link findHandler}. `concurrency` then counts batches. */
+  readonly batch?: BatchSettings<Data> | undefined
   /** Pauses the whole queue for `delayMs`. Never rejects. */
   hold(delayMs: number): Promise<void>
   /** Whether {@link onCompleted} has a listener. */
@@ -92,7 +101,7 @@ export class Worker<Data> implements QueueWorker {
           maxRunTimeMs >= 1_000 && maxRunTimeMs < USUAL_MSG_TIMEOUT_MS ? maxRunTimeMs : undefined,
         concurrency: this.#concurrency,
         // Do not prefetch: a prefetched job could not be cancelled, or taken by an idle worker.
-        maxInFlight: this.#concurrency,
+        maxInFlight: this.#concurrency * (settings.batch?.size ?? 1),
         maxBackoffMs: 0,
         // nsqd chooses the delay of a retry. With `retry: 0` nsqd has no backoff and uses the
         // client's delay, which must therefore be 0.
@@ -128,6 +137,13 @@ export class Worker<Data> implements QueueWorker {
           consumer.once(event, () => resolve())
       })
       this.#applyPause()
+      const { batch } = settings
+      if (batch !== undefined) {
+        const handle = (messages: Message<Data>[]): unknown =>
+          this.#isPaused ? messages.forEach((one) => one.returnUnread()) : batch.handle(messages)
+        consumer.runBatch(handle, { size: batch.size, waitMs: batch.waitMs })
+        return
+      }
       consumer.run((message) => {
         // Return a job that nsqd sent before it learned of the pause.
         if (this.#isPaused || this.#holds > 0) return message.returnUnread()
@@ -150,7 +166,11 @@ export class Worker<Data> implements QueueWorker {
     checkConcurrency(count)
     this.#concurrency = count
     this.#consumer?.setConcurrency(count)
-    this.#consumer?.setMaxInFlight(count)
+    this.#consumer?.setMaxInFlight(count * (this.#settings.batch?.size ?? 1))
+  }
+
+  get isConnected(): boolean {
+    return this.#closing === undefined && (this.#consumer?.stats.connections ?? 0) > 0
   }
 
   get isPaused(): boolean {
@@ -219,6 +239,7 @@ export class Worker<Data> implements QueueWorker {
 
   #onFailed(error: Error, message: Message, isDeliberate = false): void {
     if (isHandedBack(message) || message.heldLease?.stop !== undefined) return
+    if (error instanceof ChildIsPending) return
     if (message.deadLetterReason === undefined) warnOfUnrecoverable(error)
     // A run is reported once, even if its handler both throws and calls `deadLetter()`.
     message.isFailureReported = true

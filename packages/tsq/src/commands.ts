@@ -7,6 +7,8 @@ import { vocabulary } from './vocabulary.ts'
 
 const local = from(() => import('./up/commands.ts'))
 const cluster = from(() => import('./cluster/verbs.ts'))
+const overSsh = from(() => import('./cluster/ssh-verbs.ts'))
+const forgetServer = from(() => import('./cluster/forget.ts'))
 const grow = from(() => import('./grow/grow.ts'))
 const status = from(() => import('./status/status.ts'))
 const okToStop = from(() => import('./status/ok-to-stop.ts'))
@@ -19,7 +21,9 @@ const channel = from(() => import('./channel/verbs.ts'))
 const settings = from(() => import('./topic/settings.ts'))
 const position = from(() => import('./channel/position.ts'))
 const dead = from(() => import('./dead/verbs.ts'))
+const deadGroups = from(() => import('./dead/groups.ts'))
 const schedule = from(() => import('./schedule/verbs.ts'))
+const queueSchedule = from(() => import('./schedule/queue-verbs.ts'))
 const find = from(() => import('./find/find.ts'))
 const list = from(() => import('./list/list.ts'))
 const result = from(() => import('./result/verbs.ts'))
@@ -60,6 +64,7 @@ export const commands: readonly CommandEntry[] = [
     row('tsq replace', 'replace a message that has not been delivered yet', replace('replace')),
     row('tsq dead', 'manage the dead letters of a channel'),
     row('tsq dead list', 'list dead letters', dead('list')),
+    row('tsq dead groups', 'count dead letters by their error', deadGroups('groups')),
     row('tsq dead return', 'return dead letters to their channel', dead('returnLetters'), 'retry'),
     row('tsq dead drop', 'discard dead letters', dead('drop')),
     row('tsq schedule', 'publish messages on a timetable'),
@@ -70,6 +75,11 @@ export const commands: readonly CommandEntry[] = [
     row('tsq schedule unpause', 'resume publishing', schedule('unpause'), 'resume'),
     row('tsq schedule run', 'publish the message now', schedule('run')),
     row('tsq schedule delete', 'delete a schedule', schedule('remove')),
+    row('tsq queue-schedule', 'manage the schedules that a queue stores by id'),
+    row('tsq queue-schedule set', "create or replace a queue's schedule", queueSchedule('set')),
+    row('tsq queue-schedule list', "list a page of a queue's schedules", queueSchedule('list')),
+    row('tsq queue-schedule show', "show a queue's schedule", queueSchedule('show')),
+    row('tsq queue-schedule delete', "delete a queue's schedule", queueSchedule('remove')),
     row('tsq outbox', 'publish from PostgreSQL transactions'),
     row('tsq outbox create', 'create the outbox table', outbox('create')),
     row('tsq outbox relay', 'publish the committed rows of the outbox', outboxService('relay')),
@@ -172,10 +182,14 @@ export const commands: readonly CommandEntry[] = [
   ...under('Set up', [
     row('tsq cluster', 'set up a cluster of machines, or grow into one'),
     row('tsq cluster init', 'write keys, configuration and install scripts', cluster('init')),
+    row('tsq cluster install', 'install the machines over SSH, one at a time', overSsh('install')),
+    row('tsq cluster restart', 'restart the machines over SSH, one at a time', overSsh('restart')),
+    row('tsq cluster take-over', 'turn a running fleet of NSQ into a cluster', overSsh('takeOver')),
     row('tsq cluster grow', 'move existing queues and topics into partitions', grow('grow')),
     row('tsq cluster add', 'add a machine', cluster('add')),
     row('tsq cluster remove', 'remove an added machine', cluster('remove')),
     row('tsq cluster replace', 'replace a lost machine', cluster('replace')),
+    row('tsq cluster forget', 'remove a NATS server that is gone', forgetServer('forget')),
     row('tsq cluster renew', 'renew the certificates', cluster('renew')),
     row(
       'tsq hash-password',

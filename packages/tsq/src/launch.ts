@@ -1,7 +1,7 @@
 // Starts a command. This file and those in bin/ must load in Node 12, in order to say that it is too
 // old. So they use neither top-level await nor `?.` and `??`, and import everything else dynamically.
 
-const OLDEST_NODE = '20.19'
+const OLDEST_NODE = '26'
 /** Node's own exit code for a top-level await that never settles. */
 const UNSETTLED = 13
 

@@ -37,7 +37,7 @@ export const vocabulary: Vocabulary = {
     'resume unsuspend enable': 'unpause',
     'suspend disable': 'pause',
     'alter edit patch configure': 'set',
-    update: 'set replace',
+    update: 'replace set',
     'run-now trigger': 'promote run',
     'run-again': 'rerun',
     'health healthcheck ping node report overview cluster-status doctor': 'status',

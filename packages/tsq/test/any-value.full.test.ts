@@ -66,8 +66,8 @@ for (const [program, table] of Object.entries<OptionTable>({
   nsqadminOptions,
   feedsOptions,
 })) {
-  test(`${program}: each takes any TOML value or names itself, and reads what it prints`, () => {
-    const values = fc.sample(toml, { numRuns: 60 })
+  test(`${program}: each takes any TOML value or names itself, and reads what it prints`, async () => {
+    const values = await fc.sample(toml, { numRuns: 60 })
     for (const [name, option] of Object.entries<Option<unknown>>(table)) {
       for (const written of values) {
         const file = `${option.key} = ${written}`
@@ -100,12 +100,12 @@ function canonical(name: string, raw: unknown): unknown {
   }
 }
 
-test('each setting takes any JSON or TOML value or names itself, and reads what it stores', () => {
-  const tables = fc.sample(toml, { numRuns: 150 }).flatMap((written) => {
+test('each setting takes any JSON or TOML value or names itself, and reads what it stores', async () => {
+  const tables = (await fc.sample(toml, { numRuns: 150 })).flatMap((written) => {
     const result = resolve({ topics: nsqdOptions.topics }, `[[topics]]\nvalue = ${written}`)
     return result.kind === 'options' ? (result.values['topics'] as { value: unknown }[]) : []
   })
-  const values = [...fc.sample(json, { numRuns: 500 }), ...tables.map(({ value }) => value)]
+  const values = [...(await fc.sample(json, { numRuns: 500 })), ...tables.map(({ value }) => value)]
   for (const { name } of SETTINGS) {
     for (const raw of values) {
       const stored = canonical(name, raw)

@@ -52,6 +52,10 @@ for (const { name, command } of await loadCommands(commands)) {
         await queue.add(1, { id: 'report-7' })
         await queue.result('report-7')
       }
+      if (path[0] === 'queue-schedule') {
+        await using queue = new Queue('digests', { connection: httpAddress })
+        await queue.schedule('digest:7', { every: '24h', data: 7 })
+      }
       const example = command.examples[0]!.replace(/--lookupd\S+/, '')
         .replace(/\w{16}/, id)
         .replace('c:4151', httpAddress)

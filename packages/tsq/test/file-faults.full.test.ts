@@ -1,7 +1,7 @@
 // The small files that commands keep, with every outcome of every file call.
 
 import assert from 'node:assert/strict'
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 
@@ -98,6 +98,18 @@ test('a cluster whose state cannot be read is not taken for one that has stopped
     const read = async (): Promise<void> => void (pid = (await readState(folder.path))?.pid)
     if (await succeeds(folder, injector, read)) assert.equal(pid, process.pid)
   })
+})
+
+test('only a full disk lets a cluster start without its state', async () => {
+  using folder = new TempFolder('state-full')
+  symlinkSync('/dev/full', folder.at('state.tmp'))
+  new StateWriter(folder.at('state'), () => 1).writeFirst()
+  assert.equal(existsSync(folder.at('state')), false)
+  assert.throws(() => new StateWriter(folder.at('missing/state'), () => 1).writeFirst(), /ENOENT/)
+  writeFileSync(folder.at('tsq-up.json.tmp'), '')
+  assert.equal(await readState(folder.path), undefined)
+  await using _ = await lockDataPath(folder.path)
+  await assert.rejects(readState(folder.path), /has not written/)
 })
 
 test("a cluster's state stays whole, and is current again after a repair", async (t) => {

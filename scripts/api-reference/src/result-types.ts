@@ -18,7 +18,7 @@ const files = process.argv.slice(2)
 const program = ts.createProgram(files, {
   strict: true,
   module: ts.ModuleKind.NodeNext,
-  lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],
+  lib: ['lib.es2025.d.ts', 'lib.esnext.disposable.d.ts'],
   types: ['node'],
   typeRoots: [path.resolve(import.meta.dirname, '../../../node_modules/@types')],
 })

@@ -1,4 +1,4 @@
-// npm run archive: packs tsq with this Node into release/, for machines that have none.
+// npm run archive: packs tsq with Node and nats-server into release/, for machines that have neither.
 
 import path from 'node:path'
 import { parseArgs } from 'node:util'
@@ -6,10 +6,12 @@ import { parseArgs } from 'node:util'
 import { root } from '../manifests.ts'
 import { buildArchive } from './build.ts'
 
-const USAGE = `Usage: npm run archive -- [--nats-server=<file>] [--output=<folder>]
+const USAGE = `Usage: npm run archive -- [--node=<file>] [--nats-server=<file>] [--output=<folder>]
 
-Writes tsq-<version>-<os>-<arch>.tar.gz and its checksum, for the platform of the Node that runs this.
-  --nats-server  a program to include, with its LICENSE beside it as in NATS's downloads
+Writes tsq-<version>-<os>-<arch>.tar.gz for this platform, with its bill of materials and checksums.
+It downloads a pinned Node from nodejs.org, and builds a pinned nats-server with Go. To build offline, supply both:
+  --node         bin/node of an unpacked download of Node
+  --nats-server  the program, with its LICENSE beside it as in NATS's downloads
   --output       by default release/`
 
 /** npm runs a script in the root, wherever it was called. */
@@ -20,22 +22,21 @@ function fromCaller(file: string): string {
 try {
   const { values } = parseArgs({
     options: {
+      node: { type: 'string' },
       'nats-server': { type: 'string' },
       output: { type: 'string' },
       help: { type: 'boolean', short: 'h' },
     },
   })
   // Without "--" before them, npm takes the flags for its own settings, and passes them on as variables.
+  const node = values.node ?? process.env['npm_config_node']
   const natsServer = values['nats-server'] ?? process.env['npm_config_nats_server']
   const output = values.output ?? process.env['npm_config_output'] ?? path.join(root, 'release')
-  if (values.help) console.log(USAGE)
-  else
-    console.log(
-      buildArchive(
-        fromCaller(output),
-        natsServer === undefined ? undefined : fromCaller(natsServer),
-      ),
-    )
+  const programs = {
+    node: node === undefined ? undefined : fromCaller(node),
+    natsServer: natsServer === undefined ? undefined : fromCaller(natsServer),
+  }
+  console.log(values.help ? USAGE : buildArchive(fromCaller(output), programs))
 } catch (error) {
   console.error(`cannot build the archive: ${(error as Error).message}`)
   process.exitCode = 1

@@ -24,7 +24,7 @@ async function draw(source: string, isDark: boolean): Promise<string> {
   })
   const { svg } = await mermaid.render(`diagram-${++drawings}`, source)
   return svg.replace(
-    /max-width: ([\d.]+)px;/,
+    /max-width: ?([\d.]+)px;/,
     (rule, width: string) => `${rule} min-width: ${Number(width) * LEAST_SCALE}px;`,
   )
 }

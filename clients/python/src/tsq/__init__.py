@@ -2,14 +2,16 @@
 
 `Queue` adds and runs jobs, and `Client` publishes to and consumes any topic. Both block and are
 thread-safe. `AsyncQueue` and `AsyncClient` have the same methods for asyncio. `tsq.django` is a
-backend for `django.tasks`, and `tsq.testing` replaces nsqd in tests.
+backend for `django.tasks`, `tsq.otel` creates spans, and `tsq.testing` replaces nsqd in tests.
 """
 
 import sys
 from typing import TYPE_CHECKING
 
 from ._arguments.foreign import MODULE_ATTRIBUTES as _ADVICE
+from ._calls.schedules import FoundSchedule, SchedulePage
 from ._client import AsyncClient, Client
+from ._consumer import Consumer
 from ._errors import (
     HoldQueue,
     Postpone,
@@ -19,17 +21,22 @@ from ._errors import (
     TsqError,
     UnavailableError,
 )
-from ._found import FoundJob, JobCounts, JobPage, Outcome
-from ._models import Added, AddStatus, Job, JobState, Message, NewJob, Schedule
+from ._found import ChildCounts, FoundJob, JobCounts, JobPage, Outcome
+from ._models import Added, AddStatus, Job, JobState, Message, NewJob, NewMessage, Schedule
 from ._queue import AsyncQueue, Queue
+from ._worker.batches import Batch
 
 __all__ = [
     "AddStatus",
     "Added",
     "AsyncClient",
     "AsyncQueue",
+    "Batch",
+    "ChildCounts",
     "Client",
+    "Consumer",
     "FoundJob",
+    "FoundSchedule",
     "HoldQueue",
     "Job",
     "JobCounts",
@@ -37,6 +44,7 @@ __all__ = [
     "JobState",
     "Message",
     "NewJob",
+    "NewMessage",
     "Outcome",
     "Postpone",
     "Queue",
@@ -44,6 +52,7 @@ __all__ = [
     "Reject",
     "ResultError",
     "Schedule",
+    "SchedulePage",
     "TsqError",
     "UnavailableError",
 ]

@@ -1,29 +1,35 @@
 """Publishing to and consuming any topic."""
 
-from collections.abc import Callable, Mapping, Sequence
-from datetime import datetime
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from datetime import UTC, datetime
 from functools import partial
+from typing import cast
 
-from ._arguments.assignments import watch_assignments
+from ._arguments.assignments import check_fields, watch_assignments
 from ._arguments.calls import explained
+from ._arguments.durations import seconds_until
 from ._arguments.foreign import CLIENT_ATTRIBUTES
-from ._arguments.values import check_name, check_unicode
+from ._arguments.values import check_name, check_text, check_unicode, describe
 from ._calls import fake
 from ._calls.channel import Channel
 from ._calls.data import check_encoder, encode_data
 from ._calls.declaration import format_settings
-from ._calls.effects import TopicEffects
-from ._calls.outgoing import outgoing_event
+from ._calls.outbox import DEFAULT_TABLE, Outbox, check_topic_name
+from ._calls.outgoing import Outgoing, outgoing_event
+from ._calls.publish_order import PublishOrder
+from ._calls.publishing import Event, Publisher
 from ._calls.topic import ClientChannel, DeclaredTopic
+from ._consumer import Consumer, Consumption, EventHandler
 from ._errors import TsqError
 from ._http.address import DEFAULT_URL
 from ._http.closing import AsyncClosing, Closing
-from ._http.node import Node, Tls
+from ._http.node import Tls
 from ._http.transport import DEFAULT_LEASE, Transport, enqueue_timeout_of
 from ._http.waiting import AsyncWaiter, Waiter, check_blocking_worker, run_blocking
-from ._models import Duration, Encoder, Message, NewJob, Settings, read_message
-from ._worker.handlers import Around, Handlers
-from ._worker.session import Session
+from ._models import Added, Duration, Encoder, Message, NewJob, NewMessage, Settings, new_added
+from ._tracing import Tracing, check_tracing, send_span
+from ._typed import is_model, with_models
+from ._worker.handlers import Around
 from ._worker.signals import Stop
 
 
@@ -39,6 +45,8 @@ class _BaseClient:
         lease: Duration = DEFAULT_LEASE,
         timeout: Duration | None = None,
         encoder: Encoder | None = None,
+        outbox_table: str = DEFAULT_TABLE,
+        tracing: Tracing | None = None,
     ) -> None:
         """Create a client. It connects at its first call, and need not be closed.
 
@@ -50,40 +58,103 @@ class _BaseClient:
                 not limit a handler's time. All timeouts are derived from it.
             timeout: How long a call is repeated while nsqd is unavailable; two leases by default.
             encoder: A subclass of `json.JSONEncoder`, such as `DjangoJSONEncoder`.
+            outbox_table: The table of `tsq outbox create`, for a publish in a transaction.
+            tracing: `tsq.otel.tracing()` gives each publish and each handler a span.
         """
         check_encoder(encoder)
+        check_tracing(tracing)
+        Outbox("", outbox_table)  # Checks the name.
         self._transport = Transport(url, secret, tls, lease, timeout)
         self._declared: dict[str, DeclaredTopic] = {}
-        self._effects = TopicEffects()
+        self._publisher = Publisher(self._transport, self._declared)
+        self._order = PublishOrder(self._publisher)
+        self._outbox_table = outbox_table
+        self._tracing = tracing
         self._encoder = encoder
 
-    async def _publish(self, waiter: Waiter, name: str, given: NewJob) -> None:
-        check_name(name, "topic", "orders")
-        message = outgoing_event(given, _encode(given.data, self._encoder))
-        if (server := fake.active()) is not None:
-            server._topic(name).publish(message)
-            return
-        query = {"topic": name, "durable": "true", **message.query(message.headers)}
-        if topic := self._declared.get(name):
-            query["existing"] = topic.channels
+    async def _publish(
+        self, waiter: Waiter, topic: str, messages: Iterable[object], transaction: object
+    ) -> list[Added]:
+        check_name(topic, "topic", "orders")
+        if _is_one_body(messages) or not isinstance(messages, Iterable):
+            rule = "messages must be a list such as [body, NewMessage(body, key=…)]"
+            raise TypeError(f"{rule}, not {describe(messages)}")
+        checked = [self._outgoing(one) for one in messages]
+        with send_span(self._tracing, topic, [one.headers for one in checked]):
+            if (server := fake.active()) is not None:
+                statuses = [server._topic(topic).publish(one) for one in checked]
+            elif transaction is not None:
+                check_topic_name(topic)
+                await Outbox(topic, self._outbox_table).publish(waiter, transaction, checked)
+            else:
+                return await self._send(waiter, topic, [Event(one) for one in checked])
+        if transaction is not None:
+            statuses = ["outbox"] * len(checked)
+        return [new_added(one.id, status) for one, status in zip(checked, statuses, strict=True)]
 
-        async def send(node: Node, waiter: Waiter) -> None:
-            await node.send("POST", "/pub", waiter, query, message.body)
-            await self._effects.check(node, waiter, name, message)
+    def _outgoing(self, message: object) -> Outgoing:
+        if isinstance(message, NewJob):
+            raise TypeError("each of messages must be a body or a tsq.NewMessage, not a NewJob")
+        name = "body"
+        if not isinstance(message, NewMessage):
+            message, name = NewMessage(message), "each body in messages"
+        check_fields(message)
+        given = NewJob(
+            None,
+            id=message.id,
+            key=message.key,
+            delay=message.delay,
+            priority=message.priority,
+            headers=message.headers,
+        )
+        return outgoing_event(given, _encode(message.body, name, self._encoder))
 
+    async def _send(self, waiter: Waiter, topic: str, events: list[Event]) -> list[Added]:
+        keeps_order = events and isinstance(waiter, AsyncWaiter)
         try:
-            await self._transport.call(
-                waiter, partial(topic.while_declared, send) if topic else send
-            )
+            await (self._order if keeps_order else self._publisher).send(waiter, topic, events)
         except TsqError as error:
-            error.ids = [message.id]
+            error.ids = [event.message.id for event in events]
+            if stored := sum(event.status is not None for event in events):
+                error.detail += f"; the first {stored} messages were stored"
             raise
+        return [event.result() for event in events]
+
+    def consumer(
+        self,
+        topic: str,
+        channel: str,
+        handler: EventHandler,
+        *,
+        concurrency: int = 1,
+        start_from: str | datetime | None = None,
+        shutdown_timeout: Duration | None = None,
+        around: Around[Message] | None = None,
+    ) -> Consumer:
+        """Like `consume`, but in the background of a `with` or `async with` block.
+
+        It handles no signals, so it suits a web server. The result tells whether it is connected,
+        and can be paused.
+        """
+        source = self._channel(topic, channel, start_from)
+        return Consumer(
+            Consumption(source, self._tracing, handler, around, concurrency, shutdown_timeout)
+        )
+
+    def _channel(self, topic: str, name: str, start_from: str | datetime | None) -> ClientChannel:
+        _check_names(topic, name)
+        if isinstance(start_from, datetime):
+            seconds_until(start_from, "start_from")  # Refuses one without a time zone.
+            start_from = start_from.astimezone(UTC).isoformat(timespec="milliseconds")
+        elif start_from is not None:
+            check_text(start_from, "start_from", "2h")
+        return ClientChannel(self._transport, topic, name, self._declared, start_from)
 
     async def _declare(self, waiter: Waiter, topic: str, name: str, given: Settings | None) -> None:
         _check_names(topic, name)
         settings = format_settings(given)
         if (server := fake.active()) is not None:
-            server._topic(topic).configure(settings)
+            server._declare(topic, name, settings)
             return
         channel = Channel(self._transport, topic, name)
         declare = partial(channel.declare, declaration={"settings": settings})
@@ -116,24 +187,42 @@ class Client(_BaseClient, Closing):
         delay: Duration | datetime | None = None,
         priority: int = 0,
         headers: Mapping[str, str] | None = None,
+        transaction: object = None,
         enqueue_timeout: Duration | None = None,
-    ) -> None:
-        """Publish bytes or a string as they are, or any other value as JSON.
+    ) -> Added:
+        """Publish bytes or a string as they are, or another value, such as a model, as JSON.
 
         The options and errors are those of `Queue.add`. A message with the id of an earlier one
         is stored once within the topic's `dedupe_for`, and so is a request that is sent again.
         """
-        given = NewJob(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
+        message = NewMessage(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
         waiter = Waiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
-        run_blocking(self._publish(waiter, topic, given))
+        return run_blocking(self._publish(waiter, topic, [message], transaction))[0]
+
+    def publish_bulk(
+        self,
+        topic: str,
+        messages: Iterable[object],
+        *,
+        transaction: object = None,
+        enqueue_timeout: Duration | None = None,
+    ) -> list[Added]:
+        """Publish many messages in order, with one request for up to 1,000.
+
+        Each is a body, or a `NewMessage` with options. A call that fails may have stored some
+        messages. It is safe to publish all again with the error's `ids`.
+        """
+        waiter = Waiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
+        return run_blocking(self._publish(waiter, topic, messages, transaction))
 
     def consume(
         self,
         topic: str,
         channel: str,
-        handler: Callable[[Message], object],
+        handler: EventHandler,
         *,
         concurrency: int = 1,
+        start_from: str | datetime | None = None,
         stop: Stop | None = None,
         signals: bool = True,
         shutdown_timeout: Duration | None = None,
@@ -144,15 +233,14 @@ class Client(_BaseClient, Closing):
         """Handle a channel's messages as `Queue.work` does jobs.
 
         It creates a missing channel. Unless the channel has other settings, a failed message is
-        retried after 10 s to 1 h, and becomes a dead letter after 5 attempts.
+        retried after 10 s to 1 h, and becomes a dead letter after 5 attempts. A new channel begins
+        at `start_from`, such as `"beginning"` or `"2h"`. For batches, give a `Batch` as `handler`.
         """
-        _check_names(topic, channel)
-        source = ClientChannel(self._transport, topic, channel, self._declared)
-        handlers = Handlers(topic, read_message, handler, around)
-        check_blocking_worker(handlers.are_coroutines and not processes)
-        Session(source, handlers, concurrency, shutdown_timeout, processes, max_jobs_per_child).run(
-            stop, signals
-        )
+        source = self._channel(topic, channel, start_from)
+        limits = concurrency, shutdown_timeout, processes, max_jobs_per_child
+        consumption = Consumption(source, self._tracing, handler, around, *limits)
+        check_blocking_worker(consumption.handlers.are_coroutines and not processes)
+        consumption.session.run(stop, signals)
 
 
 @explained()
@@ -173,30 +261,47 @@ class AsyncClient(_BaseClient, AsyncClosing):
         delay: Duration | datetime | None = None,
         priority: int = 0,
         headers: Mapping[str, str] | None = None,
+        transaction: object = None,
         enqueue_timeout: Duration | None = None,
-    ) -> None:
-        """Publish a message. See `Client.publish`."""
-        given = NewJob(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
+    ) -> Added:
+        """Publish a message. See `Client.publish`.
+
+        The calls of one event loop to a topic keep their order, also under `asyncio.gather`.
+        """
+        message = NewMessage(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
         waiter = AsyncWaiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
-        await self._publish(waiter, topic, given)
+        return (await self._publish(waiter, topic, [message], transaction))[0]
+
+    async def publish_bulk(
+        self,
+        topic: str,
+        messages: Iterable[object],
+        *,
+        transaction: object = None,
+        enqueue_timeout: Duration | None = None,
+    ) -> list[Added]:
+        """Publish many messages in order. See `Client.publish_bulk`."""
+        waiter = AsyncWaiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
+        return await self._publish(waiter, topic, messages, transaction)
 
     async def consume(
         self,
         topic: str,
         channel: str,
-        handler: Callable[[Message], object],
+        handler: EventHandler,
         *,
         concurrency: int = 1,
+        start_from: str | datetime | None = None,
         stop: Stop | None = None,
         signals: bool = True,
         shutdown_timeout: Duration | None = None,
         around: Around[Message] | None = None,
     ) -> None:
         """Handle a channel's messages as `AsyncQueue.work` does jobs."""
-        _check_names(topic, channel)
-        source = ClientChannel(self._transport, topic, channel, self._declared)
-        handlers = Handlers(topic, read_message, handler, around)
-        await Session(source, handlers, concurrency, shutdown_timeout).run_async(stop, signals)
+        source = self._channel(topic, channel, start_from)
+        limits = concurrency, shutdown_timeout
+        consumption = Consumption(source, self._tracing, handler, around, *limits)
+        await consumption.session.run_async(stop, signals)
 
 
 def _check_names(topic: str, channel: str) -> None:
@@ -204,10 +309,16 @@ def _check_names(topic: str, channel: str) -> None:
     check_name(channel, "channel", "billing")
 
 
-def _encode(body: object, encoder: Encoder | None) -> bytes:
+def _is_one_body(value: object) -> bool:
+    """These can be iterated, but their characters, bytes or fields are no messages."""
+    is_record = is_model(value) or (isinstance(value, tuple) and hasattr(value, "_fields"))
+    return is_record or isinstance(value, str | bytes | bytearray | memoryview | Mapping)
+
+
+def _encode(body: object, name: str, encoder: Encoder | None) -> bytes:
     if isinstance(body, bytes | bytearray | memoryview):
         return bytes(body)
     if isinstance(body, str):
-        check_unicode(body, "body")
+        check_unicode(body, name)
         return body.encode()
-    return encode_data(body, "body", encoder).encode()
+    return encode_data(body, name, with_models(cast(Hashable, encoder))).encode()

@@ -3,23 +3,25 @@
 import json
 from base64 import b64decode, b64encode
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import count
 
+from ._calls.children import NEEDS_RESULTS, problem_with
 from ._calls.effects import useless_key, uses_keys
 from ._calls.following import Updates
 from ._calls.hold import Hold
 from ._calls.operations import change, find
 from ._calls.outgoing import Outgoing
+from ._calls.schedules import OPERATIONS as SCHEDULE_OPERATIONS
 from ._errors import RefusedError
+from ._fake_schedules import FakeSchedules
 from ._fake_updates import FakeUpdates
 from ._found import FoundJob
 from ._http.waiting import Waiter
-from ._models import Added, AddStatus, JobState, Json, Notices
+from ._models import PENDING, Added, AddStatus, JobState, Json, Notices
 
 _JOB_ID_SECONDS = 3600
 _MESSAGE_ID_SECONDS = 300
-_PENDING = ("waiting", "delayed", "running")
 _numbers = count(1)
 
 
@@ -39,20 +41,29 @@ class Entry:
     attempts: int = 0
     error: str | None = None
     ended: float | None = None
-    earlier: "Entry | None" = None
+    earlier: Entry | None = None
     """The job that had its id before."""
     has_held: bool = False
     """Whether its last run has held the queue, so that it runs first afterwards."""
     notices: Notices = field(default_factory=Notices)
     """Those of its latest run."""
     on_cancelled: Callable[[], object] | None = None
+    children: list[Entry] | None = None
+    """The latest run of each child."""
+
+    @property
+    def pending_children(self) -> list[Entry]:
+        return [one for one in self.children or () if one.state in PENDING]
+
+    def is_due(self, now: float) -> bool:
+        return self.due <= now and not self.pending_children
 
     @property
     def is_stopping(self) -> bool:
         return self.state == "running" and self.notices.is_cancelled
 
     @property
-    def awaited_run(self) -> "Entry | None":
+    def awaited_run(self) -> Entry | None:
         earlier = self.earlier
         while earlier is not None and earlier.state == "replaced":
             earlier = earlier.earlier
@@ -79,6 +90,7 @@ class FakeTopic:
         self._clock = clock
         self._name = name
         self._settings: Json = {}
+        self._schedules = FakeSchedules()
         self._entries: list[Entry] = []
         self._by_id: dict[str, Entry] = {}
 
@@ -104,17 +116,43 @@ class FakeTopic:
     def configure(self, settings: Json) -> None:
         self._settings |= {name.replace("-", "_"): value for name, value in settings.items()}
 
-    def publish(self, message: Outgoing) -> None:
+    def publish(self, message: Outgoing) -> AddStatus:
         earlier = self._by_id.get(message.id)
         is_recent = earlier is not None and self._clock.now - earlier.added < _MESSAGE_ID_SECONDS
         if not is_recent or self._settings.get("dedupe_by") in (False, "off", "body"):
             self._append(message, message.delay)
+            return "added"
+        return "duplicate"
 
-    def _append(self, job: Outgoing, delay: float | None) -> None:
+    def follow_topic(self, topic: FakeTopic) -> None:
+        """For one that stands for a channel: copy the messages that it does not have yet."""
+        for entry in topic._entries[len(self._entries) :]:
+            self._entries.append(Entry(entry.job, entry.number, entry.added, entry.due))
+
+    def _append(self, job: Outgoing, delay: float | None) -> Entry:
         now = self._clock.now
         entry = Entry(job, next(_numbers), now, now + (delay or 0), earlier=self._by_id.get(job.id))
         self._by_id[job.id] = entry
         self._entries.append(entry)
+        if job.children is not None:
+            entry.children = [self._append_child(job, child) for child in job.children]
+            entry.job = replace(job, children=None)
+        return entry
+
+    def _append_child(self, parent: Outgoing, child: Outgoing) -> Entry:
+        headers = child.headers | {"##parent": parent.id}
+        job = replace(child, id=f"{next(_numbers):016x}", key=child.key or parent.key)
+        return self._append(replace(job, headers=headers), child.delay)
+
+    def _run_again(self, entry: Entry) -> None:
+        again = self._append(entry.job, None)
+        again.children = entry.children
+        for siblings in (one.children or [] for one in self._entries):
+            siblings[:] = [again if one is entry else one for one in siblings]
+
+    def _cancel_children(self, entry: Entry) -> None:
+        for child in entry.pending_children:
+            self._change({"op": "cancel", "running": True}, child)
 
     async def declare(self, waiter: Waiter) -> None:
         """`configure` has got the settings."""
@@ -124,8 +162,14 @@ class FakeTopic:
             raise useless_key(self._name)
 
     async def add(self, waiter: Waiter, jobs: list[Outgoing], transaction: object) -> list[Added]:
-        if any(job.key for job in jobs):
+        if any(one.key for job in jobs for one in job.family):
             await self.check_key_in_transaction(waiter)
+        problem = problem_with(self._settings)
+        if problem is not None and any(job.children is not None for job in jobs):
+            if transaction is not None:
+                raise ValueError(problem)
+            code = "RESULTS_NOT_KEPT" if problem == NEEDS_RESULTS else "CHILDREN_NOT_SUPPORTED"
+            raise RefusedError(code, problem)
         results = [job.result(self._add(job, transaction)) for job in jobs]
         return results if transaction is None else [job.result("outbox") for job in jobs]
 
@@ -142,6 +186,7 @@ class FakeTopic:
                 return "running"
             if earlier.state == "waiting":
                 earlier.state = status = "replaced"
+                self._cancel_children(earlier)
             elif earlier.state == "running" and job.replace:
                 status = "replaced"
         self._append(job, job.delay)
@@ -175,12 +220,17 @@ class FakeTopic:
             self.hold_for(hold.seconds)
 
     async def answer(self, waiter: Waiter, call: Json, needs: frozenset[str] = frozenset()) -> Json:
+        if call["op"] in SCHEDULE_OPERATIONS:
+            return self._schedules.answer(call)
         if call["op"] == "counts":
             return {"counts": self._counts(), **self._records_since()}
         if call["op"] == "list":
             return {"page": self._page(call)}
-        if (entry := self._by_id.get(call["id"])) is None:
+        if (entry := self._by_id.get(call.get("id") or call["message_id"])) is None:
             return {"outcome": "absent", "result": "not_found"}
+        if call["op"] == "children":
+            jobs = [_as_child(self._view(one)) for one in entry.children or ()]
+            return {"page": {"jobs": jobs, "wait_ms": 1000 if entry.pending_children else None}}
         if (result := self._change(call, entry)) is not None:
             return {"outcome": "done", "result": result}
         job = self._view(entry)
@@ -194,6 +244,7 @@ class FakeTopic:
         match call["op"], self._state_of(entry):
             case "cancel", "waiting" | "delayed":
                 self._by_id.pop(id).state = "cancelled"
+                self._cancel_children(entry)
                 if (run := entry.awaited_run) is None:
                     return "cancelled"
                 self._by_id[id] = run
@@ -206,15 +257,17 @@ class FakeTopic:
             case "replace", "waiting" | "delayed":
                 self._update(call, entry)
                 return "replaced"
+            case "promote", "delayed" if entry.pending_children:
+                raise RefusedError("WAITS_FOR_CHILDREN", "the job runs when its children end")
             case "promote", "delayed":
                 entry.due = self._clock.now
                 return "promoted"
             case "retry", "dead":
                 self._entries.remove(entry)
-                self._append(entry.job, None)
+                self._run_again(entry)
                 return "retried"
             case "rerun", "finished" if self._keeps_records():
-                self._append(entry.job, None)
+                self._run_again(entry)
                 return "added"
             case "drop", _ if dead := [one for one in self._in("dead") if one.job.id == id]:
                 for one in dead:
@@ -244,7 +297,7 @@ class FakeTopic:
         )
 
     def _state_of(self, entry: Entry) -> JobState:
-        if entry.state == "waiting" and (entry.due > self._clock.now or entry.awaited_run):
+        if entry.state == "waiting" and (not entry.is_due(self._clock.now) or entry.awaited_run):
             return "delayed"
         return entry.state
 
@@ -254,14 +307,15 @@ class FakeTopic:
     def _view(self, entry: Entry) -> Json:
         job, state = entry.job, self._state_of(entry)
         ended_ms = None if entry.ended is None else entry.ended * 1000
-        fields = {
+        fields: Json = {
             "id": job.id,
             "message_id": f"{entry.number:016x}",
             "state": state,
             "outcome": "completed" if state == "finished" else None,
             "attempts": entry.attempts,
             "added": entry.added * 1000,
-            "due": entry.due * 1000,
+            "due": None if entry.pending_children else entry.due * 1000,
+            "parent": job.headers.get("##parent"),
             "died": ended_ms if state == "dead" else None,
             "finished": ended_ms if state == "finished" and self._keeps_records() else None,
             "error": entry.error,
@@ -271,6 +325,9 @@ class FakeTopic:
             "body_base64": b64encode(job.body).decode(),
             "headers_json": json.dumps(job.headers | {"##id": job.id}),
         }
+        if entry.children is not None:
+            total = len(entry.children)
+            fields["children"] = {"total": total, "ended": total - len(entry.pending_children)}
         if state == "running":
             fields["progress_json"] = entry.notices.progress
             fields["stopping"] = entry.notices.is_cancelled or None
@@ -279,8 +336,10 @@ class FakeTopic:
         return {name: value for name, value in fields.items() if value is not None}
 
     def _counts(self) -> Json:
-        states = [*_PENDING, "dead", *(["finished"] if self._keeps_records() else [])]
-        return {state: len(self._in(state)) for state in states} | {"paused": self.is_paused}
+        states = [*PENDING, "dead", *(["finished"] if self._keeps_records() else [])]
+        parents = sum(bool(entry.pending_children) for entry in self.pending())
+        others = {"paused": self.is_paused, "waiting_for_children": parents}
+        return {state: len(self._in(state)) for state in states} | others
 
     def _records_since(self) -> Json:
         ends = [entry.ended for entry in self._in("finished") if entry.ended is not None]
@@ -293,7 +352,7 @@ class FakeTopic:
         sign = -1 if state == "finished" else 1
         entries = [
             entry
-            for entry in self._in(*(_PENDING if state == "pending" else [state]))[::sign]
+            for entry in self._in(*(PENDING if state == "pending" else [state]))[::sign]
             if ("after" not in call or sign * entry.number > sign * int(call["after"]))
             and ("name" not in call or entry.job.headers.get("name") == call["name"])
             and ("where" not in call or _matches(call["where"], entry.job.body))
@@ -312,6 +371,12 @@ def _matches(where: str, body: bytes) -> bool:
         for step in path.split("/")[1:]:
             name = step.replace("~1", "/").replace("~0", "~")
             value = value[int(name)] if isinstance(value, list) else value[name]
-    except (LookupError, TypeError, ValueError):
+    except LookupError, TypeError, ValueError:
         return False
     return (value if isinstance(value, str) else json.dumps(value)) == wanted
+
+
+def _as_child(job: Json) -> Json:
+    if "result_error" not in job:
+        return job
+    return job | {"state": "lost", "outcome": None, "error": job["result_error"]}

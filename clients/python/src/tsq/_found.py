@@ -1,14 +1,13 @@
 """What the calls about jobs return, and how it is read from nsqd's replies."""
 
 import json
-from base64 import b64decode
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any, Literal
 
 from ._arguments import foreign
 from ._arguments.calls import explained
-from ._models import JobState, Json
+from ._models import JobState, Json, parse_body
 
 ListedState = Literal["pending", "waiting", "delayed", "running", "dead", "finished"]
 
@@ -27,6 +26,15 @@ class Outcome(str):
 
     def __bool__(self) -> bool:
         return self in _CHANGES
+
+
+@explained({})
+@dataclass(frozen=True)
+class ChildCounts:
+    """How many of a job's children have ended, in any way."""
+
+    total: int
+    ended: int
 
 
 @explained(foreign.RESULT_ATTRIBUTES)
@@ -57,7 +65,7 @@ class FoundJob:
     finished: datetime | None = None
     """When the job has ended, if it has a record."""
     worker: str | None = None
-    running: "FoundJob | None" = None
+    running: FoundJob | None = None
     """The earlier job with this id, if this one replaces it and waits for the end of its run."""
     result: Any = None
     """What its handler has returned, if the queue keeps results."""
@@ -67,6 +75,10 @@ class FoundJob:
     """What the current run has last reported."""
     stopping: bool = False
     """Whether it is cancelled, but its run has not ended yet."""
+    children: ChildCounts | None = None
+    """Set if it was added with children. It is `delayed` until all of them have ended."""
+    parent: str | None = None
+    """The id of the job whose child it is."""
 
 
 @explained({})
@@ -76,7 +88,7 @@ class JobCounts:
 
     waiting: int
     delayed: int
-    """Includes the jobs that wait for a retry."""
+    """Includes the jobs that wait for a retry, or for their children."""
     running: int
     dead: int
     finished: int | None = None
@@ -84,6 +96,8 @@ class JobCounts:
     records_since: datetime | None = None
     """How far back the records go without a gap."""
     paused: bool = False
+    waiting_for_children: int = 0
+    """How many of the delayed jobs wait for their children."""
 
 
 @explained({})
@@ -128,6 +142,8 @@ def read_found(job: Json) -> FoundJob:
         result_error=field("result_error"),
         progress=json.loads(text) if (text := field("progress_json")) else None,
         stopping=field("stopping", False),
+        children=ChildCounts(**job["children"]) if "children" in job else None,
+        parent=field("parent"),
     )
     return found
 
@@ -142,6 +158,7 @@ def read_counts(reply: Json) -> JobCounts:
         given.get("finished"),
         time_of(reply.get("records_since")),
         given["paused"],
+        given.get("waiting_for_children", 0),
     )
 
 
@@ -153,11 +170,11 @@ def read_page(page: Json) -> JobPage:
 def time_of(milliseconds: float | None) -> datetime | None:
     if milliseconds is None:
         return None
-    return datetime.fromtimestamp(milliseconds / 1000, timezone.utc)
+    return datetime.fromtimestamp(milliseconds / 1000, UTC)
 
 
 def _data_of(job: Json) -> Any:
     try:
-        return json.loads(job["body"] if "body" in job else b64decode(job["body_base64"]))
-    except (KeyError, ValueError):
+        return parse_body(job)
+    except KeyError, ValueError:
         return None  # The body is no longer stored, or another client's is not JSON.

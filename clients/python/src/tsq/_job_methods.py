@@ -1,9 +1,10 @@
 """The methods of `Queue` and `AsyncQueue` that change, follow, count and list existing jobs."""
 
+import builtins
 from collections.abc import AsyncGenerator, Generator
 from datetime import datetime
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any, Generic
+from typing import TYPE_CHECKING, Any
 
 from ._arguments.calls import explained
 from ._arguments.durations import run_time_of
@@ -17,7 +18,7 @@ from ._calls.queue_channel import QueueChannel
 from ._found import FoundJob, JobCounts, JobPage, ListedState, Outcome
 from ._http.transport import timeout_of
 from ._http.waiting import AsyncWaiter, Waiter, run_blocking
-from ._models import Data, Duration, Encoder, Json, Retry
+from ._models import Duration, Encoder, Json, Retry
 from ._runtime import warn_once
 
 
@@ -58,7 +59,7 @@ class _Methods:
 
 
 @explained()
-class JobMethods(_Methods, Generic[Data]):
+class JobMethods[Data](_Methods):
     def result(
         self, id: str, *, timeout: Duration | None = None, transaction: object = None
     ) -> Any:
@@ -77,7 +78,7 @@ class JobMethods(_Methods, Generic[Data]):
         """
         return run_blocking(self._result(Waiter(), id, timeout, transaction))
 
-    def watch(self, id: str, *, transaction: object = None) -> Generator[FoundJob, None, None]:
+    def watch(self, id: str, *, transaction: object = None) -> Generator[FoundJob]:
         """Yield a job without its data, now and after each change, until it has ended.
 
         A loop that is slower than the job gets the latest change, and always the last one. It
@@ -125,6 +126,15 @@ class JobMethods(_Methods, Generic[Data]):
     def drop(self, id: str) -> Outcome:
         """Delete the dead jobs with this id. Returns `"dropped"`, or else the job's state."""
         return run_blocking(operations.change(self._jobs, Waiter(), "drop", id))
+
+    def children_of(self, id: str) -> builtins.list[FoundJob]:
+        """A job's children in the order given, each with its `state`, and its `result` or `error`.
+
+        Raises:
+            ResultError: With the reason `not_found`, if nsqd does not know the job.
+            Postpone: In the job's own handler, if a child is being retried. Let it pass.
+        """
+        return run_blocking(operations.children(self._jobs, Waiter(), self._channel.topic, id))
 
     def counts(self) -> JobCounts:
         """Count the jobs in each state. It fails while a node that may have some is away."""
@@ -182,14 +192,14 @@ class JobMethods(_Methods, Generic[Data]):
 
 
 @explained()
-class AsyncJobMethods(_Methods, Generic[Data]):
+class AsyncJobMethods[Data](_Methods):
     async def result(
         self, id: str, *, timeout: Duration | None = None, transaction: object = None
     ) -> Any:
         """Wait for what a job's handler returns. See `Queue.result`."""
         return await self._result(AsyncWaiter(), id, timeout, transaction)
 
-    def watch(self, id: str, *, transaction: object = None) -> AsyncGenerator[FoundJob, None]:
+    def watch(self, id: str, *, transaction: object = None) -> AsyncGenerator[FoundJob]:
         """Yield a job's changes, for `async for`. See `Queue.watch`."""
         return _each_of_async(self._changes(id, transaction))
 
@@ -223,6 +233,10 @@ class AsyncJobMethods(_Methods, Generic[Data]):
     async def drop(self, id: str) -> Outcome:
         """Delete the dead jobs with this id. See `Queue.drop`."""
         return await operations.change(self._jobs, AsyncWaiter(), "drop", id)
+
+    async def children_of(self, id: str) -> builtins.list[FoundJob]:
+        """A job's children in the order given. See `Queue.children_of`."""
+        return await operations.children(self._jobs, AsyncWaiter(), self._channel.topic, id)
 
     async def counts(self) -> JobCounts:
         """Count the jobs in each state. See `Queue.counts`."""
@@ -262,7 +276,7 @@ class AsyncJobMethods(_Methods, Generic[Data]):
         return await operations.list_jobs(self._jobs, waiter, state, where, name, limit, after)
 
 
-def _each_of(changes: Changes) -> Generator[FoundJob, None, None]:
+def _each_of(changes: Changes) -> Generator[FoundJob]:
     try:
         while (job := run_blocking(changes.next(Waiter()))) is not None:
             yield job
@@ -270,7 +284,7 @@ def _each_of(changes: Changes) -> Generator[FoundJob, None, None]:
         changes.close()
 
 
-async def _each_of_async(changes: Changes) -> AsyncGenerator[FoundJob, None]:
+async def _each_of_async(changes: Changes) -> AsyncGenerator[FoundJob]:
     try:
         while (job := await changes.next(AsyncWaiter())) is not None:
             yield job

@@ -2,29 +2,22 @@
 
 import json
 from base64 import b64decode
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass, field
-from datetime import datetime, timedelta, tzinfo
+from datetime import UTC, datetime, timedelta, tzinfo
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, overload
 
 from ._arguments import foreign
 from ._arguments.assignments import warn_of_assignment
 from ._arguments.calls import explained
 from ._arguments.durations import format_duration as format_duration
 from ._arguments.durations import seconds_of as seconds_of
+from ._parsing import parse
 from ._reports import Encoder as Encoder
 from ._reports import TooLarge, report_text, result_fields
 from ._reports import encode_json as encode_json
 from ._runtime import log
-
-# The default keeps a plain `Job` or `Queue` valid. Only type checkers need to know of it.
-if TYPE_CHECKING:
-    import typing_extensions
-
-    Data = typing_extensions.TypeVar("Data", default=Any)
-else:
-    Data = TypeVar("Data")
 
 Duration = timedelta | float | str
 """A `timedelta`, a number of seconds, or text such as `"90s"` or `"1h30m"`."""
@@ -43,7 +36,9 @@ JobState = Literal[
     "expired",
     "dropped",
     "outbox",
+    "lost",
 ]
+PENDING = ("waiting", "delayed", "running")
 AddStatus = Literal["added", "duplicate", "replaced", "running", "outbox"]
 Setting = Retry | datetime | dict[str, int] | None
 Settings = Mapping[str, Setting]
@@ -72,6 +67,8 @@ class Notices:
     on_progress: Callable[[], object] | None = None
     has_value: bool = False
     """Whether the handler has returned anything but None."""
+    message_id: str = ""
+    """nsqd's own id, for spans."""
 
     @property
     def has_outrun_cancellation(self) -> bool:
@@ -93,13 +90,13 @@ class Notices:
 class _LeaseLost:
     """The field `lease_lost`, which records that the handler has seen it become true."""
 
-    def __get__(self, delivery: "Delivery | None", owner: object = None) -> bool:
+    def __get__(self, delivery: Delivery | None, owner: object = None) -> bool:
         if delivery is None or not delivery._notices.is_lost:
             return False
         delivery._notices.has_seen_loss = True
         return True
 
-    def __set__(self, delivery: "Delivery", value: object) -> None:
+    def __set__(self, delivery: Delivery, value: object) -> None:
         if value is not self:  # A dataclass passes the descriptor itself as the default.
             delivery._notices.is_lost = bool(value)
 
@@ -107,6 +104,7 @@ class _LeaseLost:
 _DELIVERY_FIELDS = frozenset(
     [
         "body",
+        "channel",
         "data",
         "headers",
         "id",
@@ -115,6 +113,7 @@ _DELIVERY_FIELDS = frozenset(
         "name",
         "published_ms",
         "stopping",
+        "topic",
         "_notices",
     ]
 )
@@ -153,6 +152,13 @@ class Delivery:
             if name != "name" and not name.startswith("##")
         }
 
+    @property
+    def published_at(self) -> datetime | None:
+        """`published_ms` as a time in UTC."""
+        if self.published_ms is None:
+            return None
+        return datetime.fromtimestamp(self.published_ms / 1000, UTC)
+
     @cached_property
     def _notices(self) -> Notices:
         return Notices()
@@ -180,10 +186,24 @@ class Message(Delivery):
     """
 
     body: bytes
+    _: KW_ONLY
+    topic: str = field(default="", compare=False)
+    channel: str = field(default="", compare=False)
 
     def json(self) -> Any:
         """Parse the body as JSON."""
         return json.loads(self.body)
+
+    @overload
+    def parse[Model](self, model: type[Model]) -> Model: ...
+    @overload
+    def parse(self, model: object) -> Any: ...
+    def parse(self, model: object) -> Any:
+        """Read the body as a Pydantic model, a dataclass, or a union such as `Paid | Refunded`.
+
+        It raises `ValueError` if the body does not fit.
+        """
+        return parse(self.body, model)
 
     if not TYPE_CHECKING:
         __iter__ = None  # Otherwise the next method would make it iterable.
@@ -195,11 +215,16 @@ class Message(Delivery):
 
 @explained(foreign.JOB_ATTRIBUTES)
 @dataclass
-class Job(Delivery, Generic[Data]):
+class Job[Data = Any](Delivery):
     """A job of a queue. To test a handler, call it with `Job(data)`."""
 
     data: Data
     name: str | None = None
+
+    @property
+    def parent(self) -> str | None:
+        """The id of the job whose child this is."""
+        return self.headers.get("##parent")
 
     @property
     def cancelled(self) -> bool:
@@ -240,8 +265,8 @@ class Job(Delivery, Generic[Data]):
 
 @explained()
 @dataclass
-class NewJob(Generic[Data]):
-    """A job for `Queue.add_bulk`. The fields are the arguments of `Queue.add`."""
+class NewJob[Data = Any]:
+    """A job for `Queue.add_bulk`, or a child. The fields are the arguments of `Queue.add`."""
 
     data: Data
     _: KW_ONLY
@@ -256,6 +281,21 @@ class NewJob(Generic[Data]):
     max_run_time: Duration | None = None
     replace: bool | Literal["after"] = False
     reuse_id: bool = False
+    children: Iterable[NewJob[Any]] | None = None
+
+
+@explained()
+@dataclass
+class NewMessage:
+    """A message for `Client.publish_bulk`. The fields are the arguments of `Client.publish`."""
+
+    body: object
+    _: KW_ONLY
+    id: str | None = None
+    key: str | None = None
+    delay: Duration | datetime | None = None
+    priority: int = 0
+    headers: Mapping[str, str] | None = None
 
 
 @explained()
@@ -286,7 +326,7 @@ class Schedule:
 @explained(foreign.RESULT_ATTRIBUTES)
 @dataclass(frozen=True)
 class Added:
-    """The result of adding a job."""
+    """The result of adding a job, or of publishing a message."""
 
     id: str
     duplicate: bool
@@ -306,6 +346,8 @@ def read_message(received: Json) -> Message:
     text = received.get("body")
     return Message(
         b64decode(received["body_base64"]) if text is None else text.encode(),
+        topic=received.get("topic", ""),
+        channel=received.get("channel", ""),
         id=received.get("publish_id") or received["id"],
         key=received.get("key"),
         attempts=received["attempts"],
@@ -314,10 +356,17 @@ def read_message(received: Json) -> Message:
     )
 
 
+def parse_body(message: Json) -> Any:
+    """Skip a byte order mark, as nsqd's filters do. ``json`` skips it only in bytes."""
+    text = message.get("body")
+    if text is None:
+        return json.loads(b64decode(message["body_base64"]))
+    return json.loads(text.removeprefix("\ufeff"))
+
+
 def read_job(received: Json) -> Job:
-    text = received.get("body")
     return Job(
-        json.loads(b64decode(received["body_base64"]) if text is None else text),
+        parse_body(received),
         received["headers"].get("name"),
         id=received.get("publish_id") or received["id"],
         key=received.get("key"),

@@ -17,11 +17,12 @@ from ._arguments.job import (
 )
 from ._arguments.values import check_name, check_text, describe, id_of, integer_of
 from ._calls import fake, operations
+from ._calls.children import children_of
 from ._calls.data import check_encoder, encode_data
 from ._calls.declaration import format_schedules, format_settings, settings_of
 from ._calls.jobs import Jobs
 from ._calls.outbox import DEFAULT_TABLE, Outbox
-from ._calls.outgoing import outgoing
+from ._calls.outgoing import Outgoing, outgoing
 from ._calls.queue_channel import QueueChannel
 from ._found import FoundJob, Outcome
 from ._http.address import DEFAULT_URL
@@ -32,7 +33,6 @@ from ._http.waiting import AsyncWaiter, Waiter, check_blocking_worker, run_block
 from ._job_methods import AsyncJobMethods, JobMethods
 from ._models import (
     Added,
-    Data,
     Duration,
     Encoder,
     Job,
@@ -43,6 +43,8 @@ from ._models import (
     read_job,
 )
 from ._runtime import caller, printable, running_job, warn_once
+from ._schedule_methods import AsyncScheduleMethods, ScheduleMethods
+from ._tracing import Tracing, check_tracing, process_of, send_span
 from ._worker.handlers import Around, Handler, Handlers
 from ._worker.mistakes import check_not_decorating, may_read_name
 from ._worker.session import Session
@@ -77,11 +79,12 @@ class _BaseQueue:
         version: int = 0,
         encoder: Encoder | None = None,
         outbox_table: str = DEFAULT_TABLE,
+        tracing: Tracing | None = None,
     ) -> None:
         """Create a queue. Its first call declares it to nsqd, and it need not be closed.
 
         An omitted setting keeps the value that another program has declared. `url`, `secret`,
-        `tls`, `lease`, `timeout` and `encoder` are those of `Client`.
+        `tls`, `lease`, `timeout`, `encoder` and `tracing` are those of `Client`.
 
         Args:
             name: The name of the queue's topic.
@@ -102,6 +105,7 @@ class _BaseQueue:
         check_name(name, "name", "mail")
         check_name(channel, "channel", "workers")
         check_encoder(encoder)
+        check_tracing(tracing)
         check_class_attributes(
             type(self), attempts=attempts, retry=retry, schedules=schedules, settings=settings
         )
@@ -131,6 +135,7 @@ class _BaseQueue:
         self._has_only_call_timeout = timeout is not None and "max_run_time" not in own
         self._transport = Transport(url, secret, tls, lease, timeout)
         self._encoder = encoder
+        self._tracing = tracing
         definitions = None
         if schedules is not None:
             definitions = format_schedules(name, schedules, encoder, self._runs_once)
@@ -172,13 +177,9 @@ class _BaseQueue:
             if not isinstance(job, NewJob):
                 advice = "write add_bulk([NewJob(data) for data in items])"
                 raise TypeError(f"each of jobs must be a tsq.NewJob, not {describe(job)}; {advice}")
-            check_fields(job)
-            if job.retry is False and not self._has_attempts:
-                job = replace(job, attempts=attempts_meant_by(job.retry, job.attempts))
-            if job.retry is not None:
-                check_retry_intent(job.retry, job.attempts or self._runs_once or None)
-            checked.append(outgoing(job, encode_data(job.data, "data", self._encoder).encode()))
-        results = await self._jobs.add(waiter, checked, transaction)
+            checked.append(self._outgoing(job))
+        with send_span(self._tracing, self.name, [one.headers for one in checked]):
+            results = await self._jobs.add(waiter, checked, transaction)
         if running_job.get() is not None:
             for one, result in zip(checked, results, strict=True):
                 # The relay would meet the same duplicate, and could not tell anyone.
@@ -187,6 +188,17 @@ class _BaseQueue:
                     advice = 'to run it again, write replace="after", or raise Postpone(seconds)'
                     warn_once(f"a job that adds its own id makes only a duplicate; {advice}")
         return results
+
+    def _outgoing(self, job: NewJob) -> Outgoing:
+        check_fields(job)
+        if job.retry is False and not self._has_attempts:
+            job = replace(job, attempts=attempts_meant_by(job.retry, job.attempts))
+        if job.retry is not None:
+            check_retry_intent(job.retry, job.attempts or self._runs_once or None)
+        message = outgoing(job, encode_data(job.data, "data", self._encoder).encode())
+        if job.children is not None:
+            message.children = children_of(job, self._outgoing)
+        return message
 
     def _is_running_here(self, id: str) -> bool:
         job = running_job.get()
@@ -235,11 +247,12 @@ class _BaseQueue:
         if self._has_only_call_timeout:
             advice = 'to limit how long they run, give settings={"max_run_time": "10m"}'
             warn_once(f"a queue's timeout limits its calls to nsqd, not its jobs; {advice}")
-        return Handlers(self.name, read_job, handler, around, encoder=self._encoder)
+        process = process_of(self._tracing, self.name, self._channel.name)
+        return Handlers(self.name, read_job, handler, around, None, self._encoder, process)
 
 
 @explained()
-class Queue(_BaseQueue, Closing, JobMethods[Data]):
+class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
     """A queue of jobs, shared with the queues of that name in Node and Go.
 
     It may be shared by threads, and survives a fork. `Queue[Mail]` gives its data a type.
@@ -260,6 +273,7 @@ class Queue(_BaseQueue, Closing, JobMethods[Data]):
         max_run_time: Duration | None = None,
         replace: bool | Literal["after"] = False,
         reuse_id: bool = False,
+        children: Iterable[NewJob[Any]] | None = None,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
     ) -> Added:
@@ -284,6 +298,9 @@ class Queue(_BaseQueue, Closing, JobMethods[Data]):
                 told that nothing has changed, so there `True` means `"after"`.
             reuse_id: The id is taken only while an earlier job with it is waiting, delayed or
                 running, and not for the rest of the hour.
+            children: Up to 10,000 jobs without ids, which are added atomically with this one. This
+                job runs once every child has ended, also if some are dead, and its handler reads
+                them with `children_of(job.id)`. The queue needs `keep_results`, and no `order_by`.
             transaction: A PostgreSQL connection, cursor or session of psycopg, asyncpg, Django or
                 SQLAlchemy. The job is written to the outbox, and runs only if that commits.
             enqueue_timeout: How long this call may take, so that a web request can fail quickly.
@@ -308,6 +325,7 @@ class Queue(_BaseQueue, Closing, JobMethods[Data]):
             max_run_time=max_run_time,
             replace=replace,
             reuse_id=reuse_id,
+            children=children,
         )
         return self.add_bulk([job], transaction=transaction, enqueue_timeout=enqueue_timeout)[0]
 
@@ -403,7 +421,7 @@ class Queue(_BaseQueue, Closing, JobMethods[Data]):
 
 
 @explained()
-class AsyncQueue(_BaseQueue, AsyncClosing, AsyncJobMethods[Data]):
+class AsyncQueue[Data = Any](_BaseQueue, AsyncClosing, AsyncJobMethods[Data], AsyncScheduleMethods):
     """`Queue` for asyncio. It is not bound to an event loop."""
 
     async def add(
@@ -421,6 +439,7 @@ class AsyncQueue(_BaseQueue, AsyncClosing, AsyncJobMethods[Data]):
         max_run_time: Duration | None = None,
         replace: bool | Literal["after"] = False,
         reuse_id: bool = False,
+        children: Iterable[NewJob[Any]] | None = None,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
     ) -> Added:
@@ -440,6 +459,7 @@ class AsyncQueue(_BaseQueue, AsyncClosing, AsyncJobMethods[Data]):
             max_run_time=max_run_time,
             replace=replace,
             reuse_id=reuse_id,
+            children=children,
         )
         return (
             await self.add_bulk([job], transaction=transaction, enqueue_timeout=enqueue_timeout)

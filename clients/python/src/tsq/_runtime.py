@@ -8,9 +8,6 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from types import FrameType
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 log = logging.getLogger("tsq")
 _warned: set[str] = set()
@@ -29,6 +26,7 @@ class RunningJob:
     topic: str
     id: str
     headers: object = None
+    message_id: str | None = None
     has_response: bool = False
     """Whether its handler has created a `Reject` or a `Postpone`."""
 
@@ -45,7 +43,7 @@ def caller() -> FrameType:
     return frame
 
 
-class PerProcess(Generic[T]):
+class PerProcess[T]:
     """A value that each process creates at its first use.
 
     It goes by the process id, because uWSGI forks without running Python's fork hooks. Creating

@@ -1,4 +1,4 @@
-"""Tests an application without nsqd.
+"""Tests an application without nsqd, or with a `Broker` of its own.
 
 with FakeServer() as server:
     sign_up("ann@example.com")
@@ -8,21 +8,27 @@ with FakeServer() as server:
 
 import asyncio
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Coroutine, Iterator
+from contextlib import ExitStack, contextmanager
+from contextvars import Context, copy_context
+from heapq import nsmallest
+from typing import Any
 
 from ._arguments.calls import explained
 from ._arguments.values import check_name
+from ._broker import Broker
 from ._calls import fake
 from ._errors import HoldQueue, Postpone, Reject
 from ._fake_topic import Clock, Entry, FakeTopic
 from ._http.waiting import is_on_event_loop
 from ._models import Duration, Job, Json, Message, Notices, read_job, read_message, seconds_of
 from ._runtime import warn_once
+from ._worker.batches import Batch, Outcomes, outcomes_of
 from ._worker.handlers import Around, Handler, Handlers, Remainder, unwrap
 
-__all__ = ["FakeServer", "RealServer"]
+__all__ = ["Broker", "FakeServer", "RealServer"]
 
+_Runs = Iterator[tuple[Context, Coroutine[Any, Any, None], ExitStack]]
 _MAX_RUNS = 10_000
 
 
@@ -30,22 +36,23 @@ _MAX_RUNS = 10_000
 class FakeServer:
     """Within `with`, it gets the calls of every queue and client, and keeps their jobs in memory.
 
-    It knows ids, delays, priorities and every method of a queue but `work`. It has no schedules,
-    automatic retries or limits on run time, and a job with a `transaction` is added at once. Of the
-    declared settings it reads only whether a job may have a key, whether `dedupe_by` is off, and
-    whether `keep_finished` or `keep_results` is set.
+    It knows ids, delays, priorities and every method of a queue but `work`. It runs no schedule,
+    has no automatic retries or limits on run time, and adds a job with a `transaction` at once. Of
+    the declared settings it reads only whether a job may have a key, whether `dedupe_by` is off,
+    and whether `keep_finished` or `keep_results` is set. For filters, use a `Broker`.
     """
 
     def __init__(self) -> None:
         self._clock = Clock(time.time())
         self._topics: dict[str, FakeTopic] = {}
+        self._filters: dict[tuple[str, str], object] = {}
         self._was_entered = False
 
-    def start(self) -> "FakeServer":
+    def start(self) -> FakeServer:
         """Get the calls for the rest of the process, except within another server's `with`."""
         return self.__enter__()
 
-    def __enter__(self) -> "FakeServer":
+    def __enter__(self) -> FakeServer:
         self._was_entered = fake.was_used = True
         fake.servers.append(self)
         return self
@@ -53,7 +60,7 @@ class FakeServer:
     def __exit__(self, *_: object) -> None:
         fake.servers.remove(self)
 
-    async def __aenter__(self) -> "FakeServer":
+    async def __aenter__(self) -> FakeServer:
         return self.__enter__()
 
     async def __aexit__(self, *_: object) -> None:
@@ -65,37 +72,86 @@ class FakeServer:
 
     def messages(self, topic: str) -> list[Message]:
         """The messages that were published to a topic."""
-        return [read_message(entry.received()) for entry in self._pending(topic, "topic")]
+        entries = self._pending(topic, "topic")
+        return [read_message(entry.received() | {"topic": topic}) for entry in entries]
 
     def advance(self, duration: Duration) -> None:
         """Move the server's clock, which otherwise stands still."""
         self._clock.now += seconds_of(duration, "duration")
 
-    def run(self, queue: str, handler: Handler[Job], *, around: Around[Job] | None = None) -> None:
+    def run(
+        self,
+        queue: str,
+        handler: Handler[Any] | Batch,
+        *,
+        channel: str | None = None,
+        around: Around[Any] | None = None,
+    ) -> None:
         """Run the jobs that are due on this thread, including those that they add.
+
+        With `channel`, `queue` is a topic, and the handler is that of `consume`. Each channel gets
+        every message of the topic.
 
         An exception other than `Reject`, `Postpone` and `HoldQueue` is raised here, and its job
         stays waiting. No job runs while the queue is paused or held.
         """
-        handlers = Handlers(queue, read_job, handler, around)
-        for entry in self._due(queue):
-            with self._running(queue, entry) as received:
-                context = handlers.new_context()
-                if remainder := context.run(handlers.call, received, entry.notices):
-                    if is_on_event_loop():
-                        raise RuntimeError("inside an event loop, write: await server.run_async(…)")
-                    context.run(asyncio.run, _complete(remainder, entry))
+        for context, call, running in self._runs(queue, handler, channel, around):
+            with running:
+                if is_on_event_loop():
+                    call.close()
+                    raise RuntimeError("inside an event loop, write: await server.run_async(…)")
+                context.run(asyncio.run, call)
 
     async def run_async(
-        self, queue: str, handler: Handler[Job], *, around: Around[Job] | None = None
+        self,
+        queue: str,
+        handler: Handler[Any] | Batch,
+        *,
+        channel: str | None = None,
+        around: Around[Any] | None = None,
     ) -> None:
         """Like `run`, with coroutines on the caller's event loop."""
-        handlers = Handlers(queue, read_job, handler, around)
-        for entry in self._due(queue):
-            with self._running(queue, entry) as received:
+        for context, call, running in self._runs(queue, handler, channel, around):
+            with running:
+                await context.run(asyncio.create_task, call)
+
+    def _runs(self, name: str, handler: Any, channel: str | None, around: Any) -> _Runs:
+        """Yields the part of each run that needs an event loop, and what must enclose it."""
+        check_name(name, "queue", "mail")
+        if channel is not None:
+            check_name(channel, "channel", "billing")
+            if self._filters.get((name, channel)) not in (None, False, "off"):
+                raise ValueError("a FakeServer has no filters; test this channel with a Broker")
+        if isinstance(handler, Batch):
+            if channel is None or around is not None:
+                raise ValueError("a Batch as handler needs channel=, and takes no around=")
+            yield from self._batch_runs(name, channel, handler)
+            return
+        read: Any = read_job if channel is None else read_message
+        handlers = Handlers(name, read, handler, around)
+        names = {"topic": name, "channel": channel}
+        for topic, (entry,) in self._due(name, channel, 1):
+            with ExitStack() as stack:
+                received = stack.enter_context(self._running(topic, entry))
                 context = handlers.new_context()
-                if remainder := context.run(handlers.call, received, entry.notices):
-                    await context.run(asyncio.create_task, _complete(remainder, entry))
+                if remainder := context.run(handlers.call, received | names, entry.notices):
+                    yield context, _complete(remainder, entry), stack.pop_all()
+
+    def _batch_runs(self, name: str, channel: str, batch: Batch) -> _Runs:
+        for topic, entries in self._due(name, channel, batch._size):
+            names = {"topic": name, "channel": channel}
+            messages = [read_message(entry.received() | names) for entry in entries]
+            outcomes: Outcomes = []
+            yield copy_context(), _call_batch(batch, messages, outcomes), ExitStack()
+            for entry, outcome in zip(entries, outcomes, strict=True):
+                with self._running(topic, entry):
+                    if outcome is not None:
+                        raise outcome
+
+    def _declare(self, topic: str, channel: str, settings: Json) -> None:
+        self._topic(topic).configure(settings)
+        if "filter" in settings:
+            self._filters[topic, channel] = settings["filter"]
 
     def _topic(self, name: str) -> FakeTopic:
         return self._topics.setdefault(name, FakeTopic(self._clock, name))
@@ -106,18 +162,24 @@ class FakeServer:
             warn_once("a FakeServer gets calls only within `with FakeServer() as server:`")
         return self._topic(name).pending()
 
-    def _due(self, queue: str) -> Iterator[Entry]:
+    def _due(
+        self, queue: str, channel: str | None, count: int
+    ) -> Iterator[tuple[FakeTopic, list[Entry]]]:
+        topic = self._topic(queue if channel is None else f"{queue}/{channel}")
         for _ in range(_MAX_RUNS):
             pending = self._pending(queue, "queue")
-            due = [one for one in pending if one.due <= self._clock.now and not one.awaited_run]
-            if not due or (topic := self._topic(queue)).is_paused or topic.is_held:
+            if channel is not None:
+                topic.follow_topic(self._topic(queue))
+                pending = topic.pending()
+            due = [one for one in pending if one.is_due(self._clock.now) and not one.awaited_run]
+            if not due or topic.is_paused or topic.is_held:
                 return
-            yield min(due, key=_rank)
+            yield topic, nsmallest(count, due, key=_rank)
         raise RuntimeError(f"{queue} still has jobs that are due, after {_MAX_RUNS} runs")
 
     @contextmanager
-    def _running(self, queue: str, entry: Entry) -> Iterator[Json]:
-        topic, entry.notices = self._topic(queue), Notices()
+    def _running(self, topic: FakeTopic, entry: Entry) -> Iterator[Json]:
+        entry.notices = Notices()
         entry.state, entry.has_held = "running", False
         entry.attempts += 1
         try:
@@ -154,11 +216,11 @@ class RealServer:
     def __init__(self) -> None:
         """It has no options, since each queue and client knows its own address."""
 
-    def start(self) -> "RealServer":
+    def start(self) -> RealServer:
         """Send calls to nsqd for the rest of the process, except within a `FakeServer`."""
         return self.__enter__()
 
-    def __enter__(self) -> "RealServer":
+    def __enter__(self) -> RealServer:
         fake.servers.append(None)
         return self
 
@@ -168,6 +230,14 @@ class RealServer:
 
 def _rank(entry: Entry) -> tuple[int, bool, float]:
     return int(entry.job.headers.get("##priority", 0)), not entry.has_held, entry.due
+
+
+async def _call_batch(batch: Batch, messages: list[Message], outcomes: Outcomes) -> None:
+    count = len(messages)
+    try:
+        outcomes += await outcomes_of(batch._handler(messages), count)
+    except (Postpone, Reject) as error:
+        outcomes += [error] * count
 
 
 async def _complete(remainder: Remainder, entry: Entry) -> None:

@@ -1,7 +1,6 @@
-import { isUtf8 } from 'node:buffer'
 import { isDeepStrictEqual } from 'node:util'
 
-import type { HttpRequest } from '@tsq/daemon'
+import { decodeText, type HttpRequest, TextError } from '@tsq/daemon'
 import { parseJson, stringifyJson } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
 
@@ -15,12 +14,11 @@ export const MAX_BODY_DEPTH = 500
 
 /** @throws {FeedError} `InputException` */
 export function bodyOf({ body }: HttpRequest): unknown {
-  if (!isUtf8(body)) refuse('the body is not valid UTF-8')
   let value: unknown
   try {
-    value = parseJson(body.toString())
-  } catch {
-    refuse('the body is not valid JSON')
+    value = parseJson(decodeText(body, 'the body'))
+  } catch (error) {
+    refuse(error instanceof TextError ? error.message : 'the body is not valid JSON')
   }
   checkDepth('the body', value, MAX_BODY_DEPTH)
   return value

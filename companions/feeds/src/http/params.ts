@@ -1,4 +1,4 @@
-import { suggestion } from '@tsq/daemon'
+import { invalidEscapesIn, suggestion } from '@tsq/daemon'
 
 import { describe } from '../activity/activity.ts'
 import { refuse } from '../feed-error.ts'
@@ -29,6 +29,8 @@ export class Params {
   constructor(url: string, known: readonly string[]) {
     const start = url.indexOf('?')
     if (start === -1) return
+    const problem = invalidEscapesIn(url.slice(start + 1))
+    if (problem !== undefined) refuse(problem)
     for (const [whole, value] of unpackQuery(url.slice(start + 1))) {
       const [, written = whole, key = ''] = BRACKETS.exec(whole) ?? []
       const isCommon = COMMON.includes(written)

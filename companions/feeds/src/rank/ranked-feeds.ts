@@ -22,7 +22,7 @@ export interface RankedFeedsOptions {
   /** By feed group, then by ranking name. */
   readonly rankings: ReadonlyMap<string, ReadonlyMap<string, Ranking>>
   readonly nowMs: () => number
-  /** The time of evaluation is rounded down to a multiple of this; 0 for exact times. */
+  /** The time of evaluation is rounded up to a multiple of this; 0 for exact times. */
   readonly granularityMs: number
   /** How long a page's order is kept for the next page. */
   readonly sessionMs: number
@@ -146,9 +146,10 @@ export class RankedFeeds implements Observer {
     }
   }
 
+  /** The end of the current interval. At its beginning, the newest activities would lie in the future. */
   #bucket(nowMs: number): number {
     const { granularityMs } = this.#options
-    return granularityMs === 0 ? nowMs : Math.floor(nowMs / granularityMs) * granularityMs
+    return granularityMs === 0 ? nowMs : (Math.floor(nowMs / granularityMs) + 1) * granularityMs
   }
 
   #first({ isRandom }: Ranking, offset: number): PageCursor {

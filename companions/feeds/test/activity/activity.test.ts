@@ -34,9 +34,9 @@ test('the same foreign id and time make the same id, and nothing else does', () 
   assert.notEqual(parse(RUN).id, parse(RUN).id)
 })
 
-test('ids sort by time', () => {
+test('ids sort by time', async () => {
   const micros = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })
-  fc.assert(
+  await fc.assert(
     fc.property(micros, micros, (one, other) => {
       fc.pre(one !== other)
       assert.equal(activityId(one, undefined) < activityId(other, 'x'), one < other)

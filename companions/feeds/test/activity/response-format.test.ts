@@ -13,7 +13,7 @@ const text = fc.oneof(
   fc.constantFrom('"target":', '\\', '","time":"', '\n'),
 )
 
-test('completing the stored text gives each standard field once, whatever the activity contains', () => {
+test('completing the stored text gives each standard field once, whatever the activity contains', async () => {
   const given = fc.record(
     {
       actor: text,
@@ -29,7 +29,7 @@ test('completing the stored text gives each standard field once, whatever the ac
     },
     { requiredKeys: ['actor', 'verb', 'object'] },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(given, fc.boolean(), (fields, hasEmptyTo) => {
       const activity = parseActivity(fields, DEFAULT_LIMITS, 0)
       const found = responseJson(JSON.stringify({ ...activity, ...(hasEmptyTo && { to: [] }) }))
@@ -39,8 +39,8 @@ test('completing the stored text gives each standard field once, whatever the ac
   )
 })
 
-test('a parameter survives being repeated in the address of the next page', () => {
-  fc.assert(
+test('a parameter survives being repeated in the address of the next page', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'grapheme', minLength: 1 }), (value) => {
       const first = new Params(`/?${new URLSearchParams({ a: value }).toString()}`, ['a'])
       assert.equal(new Params(`/?${first.repeat(['a'])}`, ['a']).text('a'), value)

@@ -84,7 +84,7 @@ test('syntax errors report their position', () => {
   for (const [text, message] of cases) assert.throws(() => parseTemplate(text), { message })
 })
 
-test('any input either parses or throws an ExpressionError', () => {
+test('any input either parses or throws an ExpressionError', async () => {
   const word = fc.constantFrom(
     '{{',
     '}}',
@@ -103,7 +103,7 @@ test('any input either parses or throws an ExpressionError', () => {
     '==',
     'not',
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(word, fc.string({ maxLength: 2 }))), (words) => {
       try {
         assert.equal(typeof made(words.join('')), 'string')

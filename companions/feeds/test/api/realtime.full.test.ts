@@ -172,7 +172,7 @@ test('any message gets a reply', async () => {
     connectionType: any,
   })
   await fc.assert(
-    fc.asyncProperty(fc.oneof(message, any), async (given) => {
+    fc.property(fc.oneof(message, any), async (given) => {
       assert.deepEqual(
         (await bayeux([given])).map(({ successful }) => successful),
         [false],

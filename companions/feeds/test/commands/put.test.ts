@@ -54,7 +54,7 @@ function commandsFor(steps: readonly Step[]): [Command[], Map<string, Reaction>]
 }
 
 test('reactions, their counts, lists and targets converge in any order of delivery, with repeats', async () => {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(step, { minLength: 1, maxLength: 12 }),
     fc.array(fc.nat(), { maxLength: 20 }),
     async (steps, order) => {

@@ -285,7 +285,7 @@ export function checkRequests(parameters: { numRuns: number; seed?: number }): P
   const posts = stepsOf('add', 'add', 'add', ...Object.keys(POST_WRITES))
   const scenario = fc.oneof(posts, posts, stepsOf(...Object.keys(USER_WRITES)))
   return fc.assert(
-    fc.asyncProperty(scenario, async (steps) => void (await runRequests(steps))),
+    fc.property(scenario, async (steps) => void (await runRequests(steps))),
     parameters,
   )
 }

@@ -48,6 +48,8 @@ test('prints the value of each subexpression, with a column per activity', () =>
     ['verb == "post"', '1', '0'],
     ['verb', '"post"', '"like"'],
     ['external.X', '5', '5'],
+    [''],
+    ['missing: a field is absent, or is not a number, such as "12" in quotes'],
   ])
 })
 
@@ -59,6 +61,7 @@ test('takes functions, defaults and the score from a ranking method', () => {
   })
   const both = fileOf('both', [{ time: AT }, { time: '2026-06-26T12:00:00', likes: 50 }])
   const { out } = run(`--at=${AT}`, `--ranking=${method}`, both)
+  assert.doesNotMatch(out, /missing/)
   assert.match(out, /both\[0\] +both\[1\]\n/)
   assert.match(out, /past\(time\) \* likes +3 +5\n/)
 })
@@ -70,5 +73,6 @@ test('reports invalid input', () => {
   assert.match(run('likes').err, /Usage: tsq feeds explain/)
   assert.equal(run('likes').status, 2)
   assert.match(run('likes', ann, '--at=soon').err, /invalid --at soon/)
+  assert.match(run('likes', fileOf('day', { time: '01/07/2026' })).err, /invalid time "01/)
   assert.match(run('likes', fileOf('broken', '{')).err, /cannot read .*broken.json/)
 })

@@ -73,6 +73,22 @@ test('after its session expires, paging continues after the last activity', asyn
   }
 })
 
+test('a session lasts for --rank-session', async () => {
+  for (const { afterMs, count } of [
+    { afterMs: 999, count: 31 },
+    { afterMs: 1_000, count: 30 },
+  ]) {
+    const feed = await feedOf(30, { sessionMs: 1_000 })
+    const last = await feed.add(0, { likes: -1 })
+    // Without the session, this activity moves to the page that has been read.
+    const found = await pagesOf(feed, {}, async () => {
+      await feed.change(last, { likes: 5_000 })
+      feed.nowMs += afterMs
+    })
+    assert.equal(found.length, count)
+  }
+})
+
 test('the least recently used session is evicted at the limit', async () => {
   for (const { others, count } of [
     { others: 2, count: 31 },

@@ -40,9 +40,26 @@ test('cached scores equal those computed from scratch', async () => {
       const ranking = NAMES[roll(4)]!
       const variables = { w: roll(3) }
       const page = await feed.ranked.read(FEED, { ranking, limit: 100, variables })
-      assert.equal(page.rankedAt, Math.floor(feed.nowMs / 60_000) * 60_000)
+      assert.equal(page.rankedAt, (Math.floor(feed.nowMs / 60_000) + 1) * 60_000)
       const found = page.results.map(({ id, score }) => ({ id, score }))
       assert.deepEqual(found, await feed.rankUncached(ranking, page.rankedAt, variables))
     }
+  }
+})
+
+test("this minute's activities rank newest first, and before older ones", async () => {
+  const scores = { linear: 'decay_linear(time)', gravity: '1 / (now - time + 1) ^ 1.5' }
+  const feed = new RankedFeed(scores)
+  const ids = [await feed.add(365 * 86_400_000, {})]
+  for (const afterMs of [0, 20_000, 39_999]) {
+    feed.nowMs += afterMs
+    ids.unshift(await feed.add(0, {}))
+  }
+  for (const ranking of Object.keys(scores)) {
+    const { results } = await feed.ranked.read(FEED, { ranking, limit: 10, variables: {} })
+    assert.deepEqual(
+      results.map(({ id }) => id),
+      ids,
+    )
   }
 })

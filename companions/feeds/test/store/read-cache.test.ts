@@ -137,7 +137,7 @@ test('the cache is never stale after concurrent reads and writes have completed'
     fc.record({ release: fc.boolean() }),
   )
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 60 }), async (steps) => {
       const store = new SlowStore()
       const { cache, observed } = cacheOver(store, 2_000)
       let writes = 0

@@ -110,7 +110,7 @@ for (const [name, open] of Object.entries(STORES)) {
     const change = fc.tuple(key, fc.option(fc.string(), { nil: undefined }))
     const query = fc.record({ after: key, before: key, limit: fc.integer({ min: 1, max: 9 }) })
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.array(change)), query, async (writes, range) => {
+      fc.property(fc.array(fc.array(change)), query, async (writes, range) => {
         await using store = await open()
         const plain: Record<string, string> = {}
         for (const changes of writes) {

@@ -61,3 +61,12 @@ test('active followers get an activity before the others', async () => {
     [[1], [1]],
   ])
 })
+
+test('only the newest --timeline-size activities of a pulled feed are read', async () => {
+  const feeds = new TestFeeds({ pushedFollowers: 10, timelineEntries: 3 })
+  for (const fan of FANS) await feeds.follow(fan, STAR, 0)
+  for (const second of [1, 2, 3]) await feeds.add(STAR, second)
+  assert.deepEqual(await feeds.read(FANS[0]!), [3, 2, 1])
+  await feeds.add(STAR, 4)
+  assert.deepEqual(await feeds.read(FANS[0]!), [4, 3, 2])
+})

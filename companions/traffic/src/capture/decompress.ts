@@ -69,7 +69,7 @@ async function* gunzip(pieces: Pieces): AsyncGenerator<Buffer> {
   }
 }
 
-/** Node 20 has none of these formats. */
+/** Of these formats, Node has only zstd, so one way serves them all. */
 async function* runDecompressor(program: string, pieces: Pieces): AsyncGenerator<Buffer> {
   // In a process group of its own, so that Ctrl-C does not look like damage.
   const child = spawn(program, ['-dc'], { detached: true })

@@ -11,7 +11,7 @@ const LIMIT = { maxOutputLength: MAX_DECODED_BYTES }
 
 type Decode = (body: Buffer, options: typeof LIMIT) => Buffer
 
-const DECODERS: ReadonlyMap<string, Decode | undefined> = new Map<string, Decode | undefined>([
+const DECODERS: ReadonlyMap<string, Decode> = new Map<string, Decode>([
   ['identity', (body) => body],
   ['gzip', zlib.gunzipSync],
   ['x-gzip', zlib.gunzipSync],
@@ -21,8 +21,7 @@ const DECODERS: ReadonlyMap<string, Decode | undefined> = new Map<string, Decode
     (body) => ((body[0]! & 15) === 8 ? zlib.inflateSync : zlib.inflateRawSync)(body, LIMIT),
   ],
   ['br', zlib.brotliDecompressSync],
-  // Since Node 22.15.
-  ['zstd', (zlib as { zstdDecompressSync?: Decode }).zstdDecompressSync],
+  ['zstd', zlib.zstdDecompressSync],
 ])
 
 /** Undoes the Content-Encoding. Returns undefined if that is unknown, or the body is damaged, cut or too large. */

@@ -1,5 +1,6 @@
 // Reads the lines that `tsq recording cat` prints, perhaps changed by other programs since.
 
+import { decodeText } from '@tsq/daemon'
 import { parseJson } from '@tsq/daemon/json'
 
 import type { CommandName } from '../nsq/command-names.ts'
@@ -13,8 +14,6 @@ const LF = Buffer.from('\n')
 /** Each distinct warning is printed once. */
 const MAX_WARNINGS = 20
 const BASE64 = /^[\w+/-]*={0,2}$/
-/** It drops a byte order mark, which editors on Windows write. */
-const decoder = new TextDecoder('utf-8', { fatal: true })
 
 export const NEEDS_HTTP = 'holds HTTP traffic; add --protocol=http'
 
@@ -57,7 +56,7 @@ export async function* readJsonLines<T>(
   const parse = (bytes: Buffer): T[] => {
     number += 1
     try {
-      const line = decoder.decode(bytes)
+      const line = decodeText(bytes, 'it')
       if (line.trim() === '') return []
       const fields = (parseJson(line) ?? {}) as Fields
       const value = read(fields, number)

@@ -38,8 +38,8 @@ const ENCODINGS: Record<string, (list: [string, string][]) => string> = {
 }
 
 for (const [type, encode] of Object.entries(ENCODINGS)) {
-  test(`${type}: fields are read, and replacing one changes no other`, () => {
-    fc.assert(
+  test(`${type}: fields are read, and replacing one changes no other`, async () => {
+    await fc.assert(
       fc.property(pairs, text, (list, changed) => {
         const given = message(type, encode(list))
         assert.deepEqual(valuesIn(given), list)
@@ -52,13 +52,13 @@ for (const [type, encode] of Object.entries(ENCODINGS)) {
   })
 }
 
-test('any message stays byte for byte if no field is replaced', () => {
+test('any message stays byte for byte if no field is replaced', async () => {
   const piece = fc.constantFrom(
     ...'% %4 & = ? # / " \' <a <input > { } [ \r\n ----b -- é'.split(' '),
     ' href=',
   )
   const junk = fc.array(piece).map((pieces) => pieces.join(''))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...Object.keys(ENCODINGS)), junk, (type, body) => {
       const headers = ['Cookie', 'Referer', 'Link'].map((name) => [name, body] as const)
       const given = {
@@ -74,9 +74,9 @@ test('any message stays byte for byte if no field is replaced', () => {
   )
 })
 
-test('a printed path names its field and what is inside it, and no sibling', () => {
+test('a printed path names its field and what is inside it, and no sibling', async () => {
   const path = fc.array(fc.oneof(fc.string(), fc.nat(9)), { minLength: 1, maxLength: 4 })
-  fc.assert(
+  await fc.assert(
     fc.property(path, (steps) => {
       const { pattern } = parseRules(pathText(steps, true))![0]!
       assert.ok(covers(pattern, steps) && covers(pattern, [...steps, 'inner']))

@@ -16,9 +16,9 @@ function withSecrets(xml: string, value: string): string {
   return editXml(xml, readXml(xml)!.values, ({ isSecret }) => (isSecret ? value : undefined))
 }
 
-test('any value is written into the secrets of XML and read again, and the rest stays', () => {
+test('any value is written into the secrets of XML and read again, and the rest stays', async () => {
   const values = fc.string().map((text) => `a${text}z`)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...TEMPLATES), values, (template, value) => {
       const xml = withSecrets(template, value)
       const secrets = readXml(xml)!.values.filter(({ isSecret }) => isSecret)
@@ -31,13 +31,13 @@ test('any value is written into the secrets of XML and read again, and the rest 
   )
 })
 
-test('whatever a secret element holds is replaced, or the document is refused', () => {
+test('whatever a secret element holds is replaced, or the document is refused', async () => {
   const piece = fc.constantFrom(
     ..."S|<b>S</b>|<b|>|<|</b>|<b c='S'/>|<b c=S>|<![CDATA[S<]]>|<![CDATA[|<!--S-->|<?S?>|&#83;|&|</b S>| ".split(
       '|',
     ),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 4 }), (pieces) => {
       // Names are kept, so an unfinished tag is closed before S could become a part of one.
       const xml = `<a><pin>${pieces.join('').replace(/<(b? *)(?=S|<|&)/g, '<$1>')}</pin></a>`

@@ -236,7 +236,7 @@ test('the proxy records TLS 1.2 and 1.3 with a key log that grows', async (t) =>
 test('requests and statuses are those that tshark finds', { skip: tsharkMissing() }, async () => {
   using folder = new TempFolder('http')
   // tshark does not know that a response to HEAD has no body, and misses a message whose trailers are split.
-  const samples = fc.sample(plans({ isTricky: false }), 40).map((planned, n) =>
+  const samples = (await fc.sample(plans({ isTricky: false }), { numRuns: 40 })).map((planned, n) =>
     segmentsOf(
       planned.filter(({ method }) => method !== 'HEAD'),
       1,

@@ -11,8 +11,8 @@ const sizes = fc.array(fc.integer({ min: 1, max: 300 }), { minLength: 1, maxLeng
 const payloadOf = (segments: readonly Segment[]) =>
   segments.reduce((sum, { bytes }) => sum + bytes.length, 0)
 
-test('any exchanges are decoded exactly, however they are pipelined and split', () => {
-  fc.assert(
+test('any exchanges are decoded exactly, however they are pipelined and split', async () => {
+  await fc.assert(
     fc.property(plans(), depths, sizes, (planned, depth, lengths) => {
       const segments = segmentsOf(planned, depth, lengths)
       const { exchanges, account } = sniffed(segments)
@@ -35,9 +35,9 @@ test('any exchanges are decoded exactly, however they are pipelined and split', 
   )
 })
 
-test('after lost packets, whatever is called whole is right, and no response has the wrong request', () => {
+test('after lost packets, whatever is called whole is right, and no response has the wrong request', async () => {
   const lost = fc.array(fc.nat(), { minLength: 1, maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(plans({ isTricky: false }), sizes, lost, (planned, lengths, numbers) => {
       const all = segmentsOf(planned, 1, lengths)
       const payloads = all.filter(({ bytes }) => bytes.length > 0)
@@ -59,9 +59,9 @@ test('after lost packets, whatever is called whole is right, and no response has
   )
 })
 
-test('any damage to the bytes leaves an account that adds up', () => {
+test('any damage to the bytes leaves an account that adds up', async () => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(), fc.nat(255)), { maxLength: 10 })
-  fc.assert(
+  await fc.assert(
     fc.property(plans(), depths, sizes, changes, (planned, depth, lengths, list) => {
       const segments = segmentsOf(planned, depth, lengths)
       for (const [segment, at, value] of list) {

@@ -56,7 +56,7 @@ function gor(
 
 test('a recording and its lines of JSON give back the same exchanges', async () => {
   await fc.assert(
-    fc.asyncProperty(decoded, async (exchanges) => {
+    fc.property(decoded, async (exchanges) => {
       for (const file of [fileOf('tsqrec', exchanges), exchanges.map(exchangeLine).join('\n')]) {
         assert.deepEqual(await readExchanges(file), { exchanges, isComplete: true, report: '' })
       }
@@ -73,7 +73,7 @@ const essence = ({ connection, request, response }: Exchange) =>
 
 test('a .gor file gives back the messages and their times, even if a body contains the separator', async () => {
   await fc.assert(
-    fc.asyncProperty(decoded, async (exchanges) => {
+    fc.property(decoded, async (exchanges) => {
       const read = await readExchanges(gzipSync(fileOf('gor', exchanges)))
       assert.deepEqual([read.exchanges.map(essence), read.report], [exchanges.map(essence), ''])
       assert.deepEqual(read.exchanges.map(lineOf), exchanges.map(lineOf))
@@ -112,17 +112,13 @@ test('records of goreplay are paired by id in any order, and what cannot be used
 
 test('any damage to a .gor file is read without an error', async () => {
   await fc.assert(
-    fc.asyncProperty(
-      decoded,
-      fc.array(fc.tuple(fc.nat(), fc.nat(255))),
-      async (exchanges, changes) => {
-        const file = fileOf('gor', exchanges)
-        for (const [at, value] of changes) file[at % file.length] = value
-        const read: Exchange[] = []
-        for await (const batch of readGor(Readable.from([file]), () => {})) read.push(...batch)
-        assert.ok(read.length >= exchanges.length - 2 * changes.length)
-      },
-    ),
+    fc.property(decoded, fc.array(fc.tuple(fc.nat(), fc.nat(255))), async (exchanges, changes) => {
+      const file = fileOf('gor', exchanges)
+      for (const [at, value] of changes) file[at % file.length] = value
+      const read: Exchange[] = []
+      for await (const batch of readGor(Readable.from([file]), () => {})) read.push(...batch)
+      assert.ok(read.length >= exchanges.length - 2 * changes.length)
+    }),
     FEW,
   )
 })
@@ -130,7 +126,7 @@ test('any damage to a .gor file is read without an error', async () => {
 test('a stream is split at the same offsets, whatever its pieces', async () => {
   const pieces = fc.array(fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 6 }))
   await fc.assert(
-    fc.asyncProperty(pieces, async (texts) => {
+    fc.property(pieces, async (texts) => {
       const stream = Readable.from(texts.map((text) => Buffer.from(text)))
       const parts: string[] = []
       for await (const batch of splitPieces(stream, Buffer.from('aba'), ''))
@@ -150,7 +146,7 @@ test('a .gor file leaves out what is incomplete, and corrects the length of an e
   assert.deepEqual(exchanges.map(lineOf), ['POST /a edited > -'])
 })
 
-test('a HAR file passes the schema, and has decoded bodies', () => {
+test('a HAR file passes the schema, and has decoded bodies', async () => {
   const schemas = Object.values(require('har-schema') as Record<string, object>)
   const formats = {
     uri: /^https?:\/\/[\w!$&'()*+,./:;=?@~%-]+$/,
@@ -166,7 +162,7 @@ test('a HAR file passes the schema, and has decoded bodies', () => {
     assert.equal(har.log.entries.length, exchanges.length)
     return har.log.entries
   }
-  fc.assert(
+  await fc.assert(
     fc.property(decoded, (exchanges) => void check(exchanges)),
     FEW,
   )

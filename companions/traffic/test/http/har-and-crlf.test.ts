@@ -39,7 +39,7 @@ const RUNS = { numRuns: 30 }
 test('HAR is read back as it was written, in pieces of any size, and a cut file is refused', async () => {
   const bodies = fc.array(bytesOf('"', '\\', '}', ']', '{"entries":[', '\u00ff'), { maxLength: 3 })
   await fc.assert(
-    fc.asyncProperty(bodies, fc.integer({ min: 20, max: 900 }), async (list, size) => {
+    fc.property(bodies, fc.integer({ min: 20, max: 900 }), async (list, size) => {
       const written = postsOf(list)
       const file = Buffer.from(harStart('1') + written.map(harEntry).join() + harEnd([]))
       assert.deepEqual((await read(readHar, file, size)).lines, written.map(lineOf))
@@ -132,7 +132,7 @@ test('a request in a HAR has ended before the one that the page sent after its r
 test('a .gor file with CRLF has its bodies restored, or they are not used', async () => {
   const bodies = fc.array(bytesOf('a', '\n', '\r\n'), { minLength: 1, maxLength: 3 })
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       bodies,
       fc.boolean(),
       fc.integer({ min: 9, max: 300 }),

@@ -5,9 +5,9 @@ import * as fc from '@tsq/testing/fast-check'
 
 import { Durations } from '../../src/measure/durations.ts'
 
-test('quantiles exceed the exact ones by at most 1/16', () => {
+test('quantiles exceed the exact ones by at most 1/16', async () => {
   const duration = fc.double({ min: 0, max: 1e11, noNaN: true }).map(Math.floor)
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(duration, { minLength: 1 }),
       fc.double({ min: 0.01, max: 1, noNaN: true }),

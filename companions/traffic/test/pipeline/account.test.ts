@@ -39,11 +39,11 @@ function traffic(seed: number): { steps: Step[]; commands: Set<string> } {
   return { steps, commands }
 }
 
-test('every payload byte is accounted for, and a complete account means that no publish is missing', () => {
+test('every payload byte is accounted for, and a complete account means that no publish is missing', async () => {
   const encodings = fc.constantFrom('plain', 'snappy', 'deflate')
   const share = fc.constantFrom(0, 0, 0.05, 0.3)
   let complete = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(), encodings, share, share, (seed, encoding, skipped, lost) => {
       const random = new Random(seed)
       const { steps, commands } = traffic(seed)

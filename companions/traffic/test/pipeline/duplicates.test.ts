@@ -8,6 +8,7 @@ import { pcap } from '../support/files.ts'
 import { type Hosts, onEthernet, type Packet, V4 } from '../support/packets.ts'
 
 const IP_ID_AT = 18
+const TCP_SEQUENCE_AT = 38
 const { segments } = producer(orders(10)).close()
 const CONTAINER = [172, 17, 0, 2]
 
@@ -42,6 +43,35 @@ for (const [name, [outer, inner]] of Object.entries(TRANSLATIONS)) {
       assert.deepEqual(bodies, orders(10))
       assert.ok(isComplete, report)
     }
+  })
+}
+
+const publishesAmong = async (count: number, fileCount: number) => {
+  const outer = seenAs(V4)
+  const inner = seenAs({ ...V4, nsqd: CONTAINER })
+  // Other clients connect between the two copies of the first packet.
+  const others = Array.from({ length: count - 1 }, (_, i) => {
+    const [syn] = onEthernet(segments.slice(0, 1), { ...V4, clientPort: 20_000 + i })
+    syn!.bytes.writeUInt32BE(0x5000_0000 + i * 0x2_0000, TCP_SEQUENCE_AT)
+    return syn!
+  })
+  const first = [outer[0]!, ...others]
+  const files =
+    fileCount === 1
+      ? [[...first, ...inner.flatMap((one, i) => (i === 0 ? [one] : [outer[i]!, one]))]]
+      : [[...first, ...outer.slice(1)], inner.map((one) => ({ ...one, at: one.at + 1 }))]
+  return (await decode(files.map((packets) => pcap(packets)))).bodies.length
+}
+
+for (const [limit, fileCount] of [
+  [256, 1],
+  [4_096, 2],
+] as const) {
+  test(`with ${fileCount} file(s), a NAT is recognised among the last ${limit} connections`, async () => {
+    assert.deepEqual(
+      [await publishesAmong(limit, fileCount), await publishesAmong(limit + 1, fileCount)],
+      [10, 20],
+    )
   })
 }
 

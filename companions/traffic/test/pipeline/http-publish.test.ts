@@ -87,9 +87,9 @@ test('a publish to one channel keeps it, and the next one does not', async () =>
   assert.ok(isComplete)
 })
 
-test('any request is translated without an error, and text always into a valid batch', () => {
+test('any request is translated without an error, and text always into a valid batch', async () => {
   const path = fc.constantFrom('/pub?', '/mpub?', '/mpub?binary=1&', '/pub?key=', '/pub?defer=')
-  fc.assert(
+  await fc.assert(
     fc.property(path, fc.string(), fc.uint8Array(), (start, query, bytes) => {
       const body = new Body()
       body.set(bytes, 0, bytes.length)

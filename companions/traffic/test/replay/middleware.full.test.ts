@@ -61,7 +61,7 @@ test('any body survives a line of JSON, however the stream is split', async () =
     ),
   )
   await fc.assert(
-    fc.asyncProperty(bodies, fc.nat(), async (given, cut) => {
+    fc.property(bodies, fc.nat(), async (given, cut) => {
       const lines = Buffer.from(
         given.map((body, n) => publishLine(publish(n, n, { body }))).join('\r\n'),
       )

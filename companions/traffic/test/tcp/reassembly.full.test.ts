@@ -51,8 +51,8 @@ function remaining(whole: Buffer, by: 'client' | 'nsqd', first: number, left: re
 
 const seeds = fc.integer({ min: 0, max: 2 ** 31 })
 
-test('reordering within 50 packets, duplication and resegmentation give the same streams', () => {
-  fc.assert(
+test('reordering within 50 packets, duplication and resegmentation give the same streams', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 0, max: 50 }), (seed, shuffledWithin) => {
       const conversation = randomExchange(seed, 60, { client: seed, nsqd: -seed, stepUs: 50 })
       // The handshake stays in place: without it the start of a stream would be a guess.
@@ -71,8 +71,8 @@ test('reordering within 50 packets, duplication and resegmentation give the same
   )
 })
 
-test('holes are reported exactly where packets are missing', () => {
-  fc.assert(
+test('holes are reported exactly where packets are missing', async () => {
+  await fc.assert(
     fc.property(seeds, fc.constantFrom(0.001, 0.01, 0.1, 0.5), (seed, lost) => {
       const conversation = randomExchange(seed, 200)
       const handshake = conversation.segments.slice(0, 3)
@@ -91,8 +91,8 @@ test('holes are reported exactly where packets are missing', () => {
   )
 })
 
-test('a segment is delivered only after the bytes that it acknowledges', () => {
-  fc.assert(
+test('a segment is delivered only after the bytes that it acknowledges', async () => {
+  await fc.assert(
     fc.property(seeds, (seed) => {
       const conversation = new Conversation({ stepUs: 50 }).open().say('client', '  V2')
       for (let n = 0; n < 50; n++) conversation.say(n % 2 ? 'client' : 'nsqd', `${n} `)

@@ -13,7 +13,7 @@ import ("fmt"; "net/http"; "os"; "time"; "github.com/nsqio/go-nsq")
 func main() {
   file, _ := os.ReadFile("app/secret")
   config, secret := nsq.NewConfig(), string(file)
-  ${guide('go', 'connect-applications')[0]}
+  ${guide('go', '../build/other-languages')[1]}
   producer, _ := nsq.NewProducer("10.0.0.12:4150", config)
   if err = producer.Publish("orders", []byte("from Go")); err != nil { panic(err) }
   consumer.ChangeMaxInFlight(3)
@@ -29,7 +29,7 @@ func main() {
 `
 
 const PYTHON = `import nsq, tornado.httpclient, tornado.ioloop
-${guide('python', 'connect-applications')[0]}
+${guide('python', '../build/other-languages')[1]}
 def handle(message):
     print(message.body.decode())
     tornado.ioloop.IOLoop.current().stop()
@@ -74,7 +74,7 @@ const AS_APPLICATION: readonly (readonly [script: string, output: RegExp])[] = [
     /^two/m,
   ],
   [
-    `during 'tsq nsq-to-nsq --topic=t --channel=n --destination-topic=u --destination-nsqd-tcp-address=10.0.0.13:4150' 'tsq tail u -n 2'`,
+    `during 'tsq nsq-to-nsq --topic=t --channel=n --destination-topic=u --destination-nsqd-tcp-address=10.0.0.13:4150' 'tsq tail u --channel=c -n 2'`,
     /^two/m,
   ],
   [
@@ -84,7 +84,7 @@ const AS_APPLICATION: readonly (readonly [script: string, output: RegExp])[] = [
   ],
   [
     `echo '{"t":"1000","cmd":"PUB","topic":"u","messages":[{"body":"again"}]}' >lines
-    tsq replay lines --lookupd-http-address=https://10.0.0.11:4152; tsq tail u -n 1`,
+    tsq replay lines --lookupd-http-address=https://10.0.0.11:4152; tsq tail u --channel=c -n 1`,
     /^again/m,
   ],
   [

@@ -116,8 +116,9 @@ export class Site {
   async install(): Promise<void> {
     await this.on('computer', INIT.replace('100GB', '1GB'))
     const installed = await this.on('computer', `exec 2>&1\n${INSTALL}`)
-    assert.equal(installed.match(/ is installed/g)?.length, 3, installed)
-    const options = `${guide('js', 'connect-applications')[0]}export { options }`
+    assert.equal(installed.match(/\d is installed/g)?.length, 3, installed)
+    const [lines] = codeBlocks('docs/reference/producers-and-consumers.md', 'js')
+    const options = `${lines}export { options }`
     writeFileSync(this.at('options.mjs'), options)
     await this.settles()
   }

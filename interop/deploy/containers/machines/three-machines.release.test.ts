@@ -9,7 +9,7 @@ import { prepareOrSkip } from '../../../skip.ts'
 import { hostImage } from '../../images.ts'
 import { Engine } from '../engine.ts'
 import { useCommands, useLibraries } from './clients.ts'
-import { INSTALL, on, Site } from './site.ts'
+import { on, Site } from './site.ts'
 
 const PIDS = 'systemctl show -P MainPID nsqd tsq-nats'
 const REFUSED = /^error .*(full|space|storage)/im
@@ -66,7 +66,8 @@ const LATER: Record<string, (site: Site) => Promise<number | void>> = {
       await site.on('c', `runuser -u nsqd -- test -r /etc/nsqd/gossip.key; ${PIDS}`),
       before,
     )
-    const misdirected = `exec 2>&1\n${INSTALL.replaceAll('root@$host', 'root@c')}`
+    const misdirected = `exec 2>&1
+      scp -r tsq-cluster/machines/10.0.0.11 root@c: && ssh root@c sh 10.0.0.11/install.sh || true`
     assert.match(await site.shell(misdirected), /this folder is for 10.0.0.11/)
   },
 
@@ -139,7 +140,7 @@ const LATER: Record<string, (site: Site) => Promise<number | void>> = {
     }),
 
   async 'the units start once a lasting cause of failure is gone'(site) {
-    await site.on('c', 'mv /etc/nsqd /etc/away && systemctl restart tsq-nats nsqd')
+    await site.on('c', 'mv /etc/nsqd /etc/away && systemctl restart --no-block tsq-nats nsqd')
     for (const unit of ['tsq-nats', 'nsqd'])
       await site.engine.shows(on('c', `systemctl show -P NRestarts ${unit}`), /^([6-9]|\d\d)/)
     await site.on('c', 'mv /etc/away /etc/nsqd')

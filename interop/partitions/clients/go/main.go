@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"fmt"
 	"log"
+	"log/slog"
 	"net/http"
 	"os"
 	"slices"
@@ -56,7 +57,6 @@ func consume(topic, channel, source string) *sync.Map {
 		transport := &http.Transport{TLSClientConfig: config.TlsConfig}
 		consumer.SetLookupdHttpClient(&http.Client{Transport: transport, Timeout: 10 * time.Second})
 	}
-	consumer.SetLoggerLevel(nsq.LogLevelWarning)
 	consumer.AddHandler(nsq.HandlerFunc(func(message *nsq.Message) error {
 		message.DisableAutoResponse()
 		token := fmt.Sprint(count.Add(1))
@@ -81,6 +81,7 @@ func publish(producer *nsq.Producer, topic, token, body string) {
 }
 
 func main() {
+	slog.SetLogLoggerLevel(slog.LevelWarn) // go-nsq logs with slog
 	topic, channel, source := os.Args[1], os.Args[2], os.Args[3]
 	inFlight := consume(topic, channel, source)
 	producers := map[string]*nsq.Producer{}
@@ -101,7 +102,6 @@ func main() {
 		if producers[address] == nil {
 			producer, err := nsq.NewProducer(address, newConfig())
 			must(err)
-			producer.SetLoggerLevel(nsq.LogLevelWarning)
 			producers[address] = producer
 		}
 		go publish(producers[address], topic, token, body)

@@ -66,7 +66,7 @@ function embeddedTransport(broker: AdminBroker): Transport {
 function httpTransport(api: Api, servers: Servers): Transport {
   const transport: Transport = {
     lookupds: servers.lookupds,
-    discover: (topic) => discover(api, servers, topic),
+    discover: (topic, known) => discover(known ? without(api, known) : api, servers, topic),
     request: (address, request) => api.request(address, request),
     close: () => api.close(),
   }
@@ -74,5 +74,12 @@ function httpTransport(api: Api, servers: Servers): Transport {
   return {
     ...transport,
     inCluster: (reach, work) => cluster.run(reach, work),
+  }
+}
+
+function without(api: Api, known: SourceError): Getter {
+  return {
+    get: (address, ...rest) =>
+      address === known.address ? Promise.reject(known) : api.get(address, ...rest),
   }
 }

@@ -65,10 +65,11 @@ export { jobHeadersOf } from './job-headers.ts'
 
 // For `Queue`, the commands, nsqadmin and the outbox relay. The `tsq` package does not export these.
 export { failingDeparted, lacksOnlyDeparted } from './departed.ts'
-export { type AnswerOfNode, callJob, jobResult } from './one-job/call.ts'
+export { type AnswerOfNode, callAboutSchedules, callJob, jobResult } from './one-job/call.ts'
 export { cancelJob, type JobCancellation } from './one-job/cancel.ts'
 export { type JobInChannel, type JobStatus, jobStatusOf } from './one-job/status.ts'
 export { isTemporary } from './temporary.ts'
 export { type KeyReading, type KeyRules, TopicKeys, valueInBody } from './topic-keys.ts'
 export { TopicNodes } from './topic-nodes.ts'
 export { describeFilterPreview } from './operations/filters.ts'
+export { renewSchedules } from './operations/renew-schedules.ts'

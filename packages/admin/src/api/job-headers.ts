@@ -2,7 +2,7 @@ import type { Admin } from './admin.ts'
 import { AdminError } from './error.ts'
 
 /** What `Queue` stores of a job's options. A worker may have no handler for a job without its name. */
-const JOB_HEADERS = ['name', '##priority', '##max_attempts', '##retry', '##max_run_time']
+export const JOB_HEADERS = ['name', '##priority', '##max_attempts', '##retry', '##max_run_time']
 
 /**
  * Reads the options of the job with this id, for an operator's replacement of its data. That needs

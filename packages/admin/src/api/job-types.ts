@@ -50,6 +50,8 @@ export interface PublishId {
 export interface MessageCounts {
   readonly waiting: number
   readonly deferred: number
+  /** How many of the deferred messages wait for their children. Absent if none does. */
+  readonly waitingForChildren?: number
   readonly inFlight: number
   readonly dead: number
   /** The records of `keep_finished`. Absent if the channel has neither that setting nor records. */
@@ -147,6 +149,8 @@ export interface ListedMessage extends JobReports {
   readonly attempts: number
   /** When a deferred message comes due, or one in flight times out, in ISO 8601. */
   readonly due: string | undefined
+  /** Present for a deferred message that waits for its children. It has no `due`. */
+  readonly children?: { readonly total: number; readonly ended: number } | undefined
   /** The consumer that has it in flight, or that had it last if it has ended. */
   readonly client: string | undefined
   /** How the last delivery of a dead letter failed. */

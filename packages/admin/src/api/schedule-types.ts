@@ -39,6 +39,8 @@ export interface Schedule extends Omit<ScheduleDefinition, 'body'> {
   readonly paused: boolean
   /** Whether it comes from a configuration file. */
   readonly configured: boolean
+  /** Present if an application declares it, as `Queue` does with its option `schedules`. */
+  readonly declared?: true
   /** Whether it lives in the cluster's catalog. Otherwise it lives on `owner` alone. */
   readonly replicated: boolean
   /** The node that publishes the next message; undefined during a failover. */

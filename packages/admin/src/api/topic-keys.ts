@@ -1,5 +1,7 @@
 // What topics do with keys and ids, for publishers that must keep an order that nsqd reads from the body.
 
+import { fieldsOf, isBeyondOnePointer, withoutByteOrderMark } from '@tsq/protocol'
+
 import type { Admin } from './admin.ts'
 import { AdminError } from './error.ts'
 import type { EffectiveSettings } from './types.ts'
@@ -14,7 +16,7 @@ const POINTER = 'json:'
 export interface KeyRules {
   /** Whether the topic or a channel orders by the header `##key`, or shares out by it. */
   readonly usesKey: boolean
-  /** The different values of `order_by` that point into the body. */
+  /** The different values of `order_by` that name fields of a message. */
   readonly orderPointers: readonly string[]
   readonly dedupeBy: string
 }
@@ -102,20 +104,22 @@ function rulesOf(nodes: readonly EffectiveSettings[]): KeyRules {
   orders.delete('off')
   return {
     usesKey: orders.size > 0 || scopes.some((scope) => scope['fair_by'] === 'key'),
-    orderPointers: [...orders].filter((source) => source.startsWith(POINTER)),
+    orderPointers: [...orders].filter((source) => fieldsOf(source).length > 0),
     dedupeBy: nodes[0]!.settings['dedupe_by'] || 'off',
   }
 }
 
 /**
  * The key or id that a setting such as `json:/customer` reads from a body, as the text of the option
- * `key` or `id` that means the same. Undefined if the body has none. Integers above 2^53 are rounded.
+ * `key` or `id` that means the same. Undefined if the body has none, or if the setting names a header or several fields. Integers above 2^53 are rounded.
  */
 export function valueInBody(source: string, body: string | Uint8Array): string | undefined {
-  if (!source.startsWith(POINTER)) return undefined
+  if (!source.startsWith(POINTER) || isBeyondOnePointer(source)) return undefined
   let value: unknown
   try {
-    value = JSON.parse(typeof body === 'string' ? body : Buffer.from(body).toString())
+    value = JSON.parse(
+      withoutByteOrderMark(typeof body === 'string' ? body : Buffer.from(body).toString()),
+    )
   } catch {
     return undefined
   }

@@ -66,7 +66,8 @@ export interface Transport {
   /** What the answers of that node have lacked so far. */
   readonly gaps?: readonly string[]
   /** The nsqds that have the topic, or all of them. */
-  discover(topic?: string): Promise<Discovered>
+  /** @param known a request that has just failed. Its server counts as failed, and is not waited for again. */
+  discover(topic?: string, known?: SourceError): Promise<Discovered>
   /** An empty response is `{}`. @throws {SourceError} */
   request(address: string, request: AdminRequest): Promise<Json>
   /** Runs `work` with a transport that uses `cluster=true`, where it can. It may run `work` twice. */

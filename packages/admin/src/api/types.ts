@@ -371,6 +371,8 @@ export interface MessageInChannel {
   readonly attempts: number | undefined
   /** When a deferred message comes due, or one in flight times out, in ISO 8601. */
   readonly due: string | undefined
+  /** Present for a deferred message that waits for its children. It has no `due`. */
+  readonly children?: { readonly total: number; readonly ended: number } | undefined
   /** The consumer that has it in flight, or that had it last if it has a dead letter or a record. */
   readonly client: string | undefined
   /** How the last delivery of a dead letter failed. */

@@ -2,18 +2,23 @@
 // See docs/reference/job-calls.md#nodes-that-do-not-replicate.
 
 import {
+  type AddCall,
   type CancelCall,
+  type ChildrenCall,
   chooseAnswer,
   type CountsCall,
   type EndedJobCall,
   homeOf,
   isDecisive,
+  isScheduleCall,
   type JobAnswer,
   type JobCall,
+  type JobCountsView,
   type JobReply,
   type ListCall,
   type PromoteCall,
   type ReplaceCall,
+  type ScheduleCall,
 } from '@tsq/protocol'
 
 import { emptyLists, nodesAway, withFailures } from '../api/departed.ts'
@@ -54,16 +59,43 @@ export class EachNode {
 
   /** @throws {AdminError} */
   async answer(call: JobCall, options: AskOptions): Promise<Answer> {
+    if (isScheduleCall(call)) return this.#askAboutSchedules(call)
     if (call.op === 'counts') return this.#count(call)
     if (call.op === 'list') return this.#list(call)
-    if (call.op === 'replace') return this.#replace(call, options.ignoresDeparted === true)
+    if (call.op === 'add' || call.op === 'replace')
+      return this.#store(call, options.ignoresDeparted === true)
     if (call.op !== 'find') await this.#refuseAmbiguous(call)
     if (call.op === 'retry' || call.op === 'rerun') return this.#changeLatest(call)
     return this.#search(call)
   }
 
+  /** A queue's schedules need one node or a replicated cluster, since two nodes could each get one id. */
+  async #askAboutSchedules(call: ScheduleCall): Promise<JobAnswer> {
+    const { topic, channel } = call
+    const answers = await this.#askAll(() => ({ op: 'list_schedules', topic, channel, limit: 1 }))
+    // A publisher may not list. The refusal still shows that its node is there.
+    const denied = this.#failed.filter(({ isDenied }) => isDenied)
+    this.#failed.splice(0, Infinity, ...this.#failed.filter(({ isDenied }) => !isDenied))
+    for (const { node } of denied) answers.push({ node, outcome: 'absent', scope: 'node' })
+    await this.#requireAll(answers, 'counts')
+    if (answers.length === 1) return this.#askOne(answers[0]!.node, call)
+    const infos = await this.#infosOf(answers)
+    const staying = infos.filter(({ draining }) => draining !== true).map(({ node }) => node)
+    if (staying.length === 1 && denied.length === 0) {
+      const giver = answers.find((one) => one.node !== staying[0] && one.schedule_page!.total > 0)
+      if (giver === undefined) return this.#askOne(staying[0]!, call)
+      const message = `${giver.node} is draining, and its schedules have not moved yet`
+      throw errorOf([{ node: giver.node, kind: 'nsqd', code: 'INCOMPLETE', message }])
+    }
+    const nodes = answers.map(({ node }) => node).join(', ')
+    const message = `the schedules of a queue need one node or replication, but ${topic} is on ${nodes}, which do not replicate it`
+    throw new AdminError('NOT_SUPPORTED', message, resultOf([]))
+  }
+
   /** Nodes with the same `--node-id` give one message id to different jobs. */
-  async #refuseAmbiguous(call: CancelCall | PromoteCall | EndedJobCall): Promise<void> {
+  async #refuseAmbiguous(
+    call: CancelCall | PromoteCall | EndedJobCall | ChildrenCall,
+  ): Promise<void> {
     const { topic, channel } = call
     const named = call.message_id ?? call.id ?? ''
     if (!MESSAGE_ID.test(named)) return
@@ -96,7 +128,8 @@ export class EachNode {
     return this.#askOne(found.node, { op, topic, channel, token, message_id: found.job.message_id })
   }
 
-  async #replace(call: ReplaceCall, ignoresDeparted: boolean): Promise<Answer> {
+  /** Adds or replaces a job on the node that knows its id, or else on the one to which a publish would go. */
+  async #store(call: AddCall | ReplaceCall, ignoresDeparted: boolean): Promise<Answer> {
     const { topic, id, key = id } = call
     const answers = await this.#askAll(() => ({ op: 'cancel', topic, id, dry_run: true }))
     // A publisher is refused if nsqd would have to try the id as a message id. No job has it then.
@@ -113,8 +146,10 @@ export class EachNode {
     return warning === undefined ? answer : { ...answer, warning }
   }
 
-  /** The node to which a `ProducerPool` sends a key. */
-  async #homeOf(key: string, among: readonly OnNode<object>[]): Promise<string> {
+  /** Each node's TCP address, and whether it is draining. */
+  async #infosOf(
+    among: readonly OnNode<object>[],
+  ): Promise<OnNode<{ address: string; draining: boolean | undefined }>[]> {
     const step = this.#operation.nextStep()
     const addresses = among.map(({ node }) => node)
     const nodes = await step.read(addresses, '/info', {}, (json) => {
@@ -122,6 +157,12 @@ export class EachNode {
       return { address: `${host.includes(':') ? `[${host}]` : host}:${port}`, draining }
     })
     if (step.failed.length > 0) throw errorOf(step.failed)
+    return nodes
+  }
+
+  /** The node to which a `ProducerPool` sends a key. */
+  async #homeOf(key: string, among: readonly OnNode<object>[]): Promise<string> {
+    const nodes = await this.#infosOf(among)
     const open = nodes.filter(({ draining }) => draining !== true)
     return homeOf(key, open.length > 0 ? open : nodes)!.node
   }
@@ -130,7 +171,7 @@ export class EachNode {
     const answers = await this.#askAll(() => call)
     await this.#requireAll(answers, 'counts')
     const all = answers.map(({ counts }) => counts!)
-    const sum = (state: 'waiting' | 'delayed' | 'running' | 'dead' | 'finished'): number =>
+    const sum = (state: Exclude<keyof JobCountsView, 'paused'>): number =>
       all.reduce((total, one) => total + (one[state] ?? 0), 0)
     const times = answers.flatMap(({ records_since: since }) => since ?? [])
     return {
@@ -139,6 +180,7 @@ export class EachNode {
       counts: {
         waiting: sum('waiting'),
         delayed: sum('delayed'),
+        waiting_for_children: sum('waiting_for_children') || undefined,
         running: sum('running'),
         dead: sum('dead'),
         finished: all.some(({ finished }) => finished !== undefined) ? sum('finished') : undefined,

@@ -2,6 +2,7 @@
 // several nodes that do not replicate. See docs/dev/job-clients.md#one-call.
 
 import {
+  findCallOf,
   type JobCall,
   type JobChange,
   type JobReply,
@@ -13,6 +14,7 @@ import { serversOf } from '../api/arguments.ts'
 import { AdminError } from '../api/error.ts'
 import { type Transport, TRANSPORT } from '../api/transport.ts'
 import type { AdminOptions } from '../api/types.ts'
+import { SourceError } from '../http/upstream-error.ts'
 import { EachNode } from './each-node.ts'
 import { errorOf, failureIn, failureOfRequest, isAnswer } from './failures.ts'
 import { Following, type FollowOptions, type Watched } from './following.ts'
@@ -24,6 +26,8 @@ const REQUEST_TIMEOUT_MS = 10_000
 /** nsqd must reply this much earlier, so that the caller learns what it was waiting for. */
 const REPLY_MARGIN_MS = 1_000
 const MAX_TOPICS = 100_000
+/** How long after an entry's silence a search does not wait for that node. That covers the pause before a retry. */
+const SILENT_MS = 3_000
 
 interface Connected {
   readonly transport: Transport
@@ -50,6 +54,8 @@ export class JobCaller {
   #connecting: Promise<Connected> | undefined
   #connected: Connected | undefined
   #discoveries = 0
+  /** The last request that an entry has not answered. */
+  #silence: { readonly error: SourceError; readonly untilMs: number } | undefined
   #isClosed = false
 
   constructor(options: AdminOptions) {
@@ -87,7 +93,7 @@ export class JobCaller {
     try {
       reply = await requests.send(node, call, onlyNode ? this.#forEachNode : this.#forAll)
     } catch (error) {
-      this.#entries.delete(call.topic)
+      this.#forgetEntry(call.topic, error)
       const failure = failureOfRequest(error)
       if (onlyNode !== undefined || failure.isUnsent !== true) throw errorOf([failure])
       return this.#askEach(connected, call, options)
@@ -108,16 +114,16 @@ export class JobCaller {
   async follow(watch: Watched, options: FollowOptions): Promise<JobChange> {
     if (this.#isClosed) throw new AdminError('CLOSED', 'the connection is closed')
     const { following, onlyNode } = this.#connected ?? (await this.#connect())
-    const { topic, channel, id } = watch
+    const { topic } = watch
     const entry = onlyNode ?? this.#entries.get(topic)
-    const node = entry ?? (await this.ask({ op: 'find', topic, channel, id })).node!
+    const node = entry ?? (await this.ask(findCallOf(watch))).node!
     const isAlone = onlyNode !== undefined || entry === undefined
     let update: JobUpdate
     try {
       update = await following.lastUpdate(node, { ...watch, each_node: isAlone }, options)
     } catch (error) {
       options.signal.throwIfAborted()
-      this.#entries.delete(topic)
+      this.#forgetEntry(topic, error)
       throw errorOf([failureOfRequest(error)])
     }
     if (update.outcome !== 'unknown' && update.outcome !== 'refused') return update
@@ -130,6 +136,12 @@ export class JobCaller {
     this.#connecting?.then(({ transport }) => transport.close()).catch(() => undefined)
   }
 
+  #forgetEntry(topic: string, error: unknown): void {
+    this.#entries.delete(topic)
+    if (error instanceof SourceError && (error.isSilent || error.isTimeout))
+      this.#silence = { error, untilMs: performance.now() + SILENT_MS }
+  }
+
   #askEach(
     { transport, requests }: Connected,
     call: JobCall,
@@ -137,7 +149,15 @@ export class JobCaller {
   ): Promise<Answer> {
     const send = (node: string, one: JobCall): Promise<JobReply> =>
       requests.send(node, one, this.#forEachNode)
-    const each = new EachNode(transport, send, call.topic, this.#discoveries++)
+    const silence = this.#silence
+    const known = silence && performance.now() < silence.untilMs ? silence.error : undefined
+    const discover: Transport['discover'] = (topic) => transport.discover(topic, known)
+    const each = new EachNode(
+      known ? { ...transport, discover } : transport,
+      send,
+      call.topic,
+      this.#discoveries++,
+    )
     const { topic } = call
     const search = each.answer(call, options).then((answer) => {
       if (each.entry !== undefined) this.suggest(topic, each.entry)

@@ -20,7 +20,8 @@ export interface WatchListener {
   onError(error: unknown): void
 }
 
-type Keyed<Watch> = Watch & { readonly key: number }
+/** With `message_id`, a watch that is sent again follows the same job. */
+type Keyed<Watch> = Watch & { readonly key: number; message_id?: string | undefined }
 
 /** What is known of one watcher in nsqd. The responses for an earlier one are ignored. */
 interface Session {
@@ -114,11 +115,12 @@ export class WatchClient<Watch extends object> {
   #receive({ watcher, updates }: WatchResponse): void {
     this.#session.watcher = watcher
     for (const update of updates) {
-      const listener = this.#watches.get(update.key)?.listener
+      const entry = this.#watches.get(update.key)
       if (update.outcome !== 'changed') this.#watches.delete(update.key)
       // The request that ended this watch has overtaken the one that began it.
-      else if (listener === undefined) this.#forgotten.push(update.key)
-      listener?.onUpdate(update)
+      else if (entry === undefined) this.#forgotten.push(update.key)
+      else entry.watch.message_id = update.job!.message_id
+      entry?.listener.onUpdate(update)
     }
   }
 

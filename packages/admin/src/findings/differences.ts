@@ -129,7 +129,7 @@ function channelFindings(
     .map((copy) => ({ ...copy, names: new Set(copy.report.channels.map(({ name }) => name)) }))
   const channels = new Set(copies.flatMap(({ names }) => [...names]))
   return [...channels].flatMap((channel): TopicFinding[] => {
-    const lacking = copies.filter(({ names }) => !names.has(channel))
+    const lacking = copies.filter((one) => !one.names.has(channel) && !isForeignTo(one, channel))
     if (lacking.length === 0 || channel.endsWith('#ephemeral')) return []
     if (expectations.isExempt(topic, channel)) return []
     const having = copies.filter(({ names }) => names.has(channel))
@@ -150,6 +150,12 @@ function channelFindings(
   })
 }
 
+/** Whether the node has been told that the channel belongs to other hosts. That of a replicated topic cannot stay there. */
+function isForeignTo({ node, report }: Copy, channel: string): boolean {
+  const name = `${report.topic_name}/${channel}`
+  return report.replicated !== true && node.node?.foreign_channels?.includes(name) === true
+}
+
 /**
  * A node with a durable channel of its own may be meant to have its own consumers, even if they are not running now. But if
  * the other node has deleted that channel and nobody consumes it, the node has missed its replacement.
@@ -162,7 +168,7 @@ function isMeantToMatch(
   const deleted = other.node.node?.deleted_channels ?? []
   return channels
     .filter(({ name }) => !name.endsWith('#ephemeral') && !other.names.has(name))
-    .filter(({ name }) => !expectations.isExempt(topic, name))
+    .filter(({ name }) => !expectations.isExempt(topic, name) && !isForeignTo(other, name))
     .every(({ name, consumers }) => consumers === 0 && deleted.includes(`${topic}/${name}`))
 }
 

@@ -4,6 +4,7 @@ import { bySeverity, type Finding, withCommonAdvice } from './finding.ts'
 import { flowFindings } from './flow/index.ts'
 import { gossipFindings } from './gossip.ts'
 import { lossFindings } from './losses.ts'
+import { memberFindings, sharedNameFindings } from './members.ts'
 import { natsFindings } from './nats.ts'
 import { clockFindings, nodeFindings, type Unreachable, unreachableFinding } from './nodes.ts'
 import type { Queue } from './queues.ts'
@@ -35,6 +36,8 @@ export function clusterFindings(
     ...unreachable.map((one) =>
       unreachableFinding(one, verdict.witnesses.get(one.node), hasGossip),
     ),
+    ...sharedNameFindings(nodes),
+    ...memberFindings(nodes),
     ...replicationFindings(nodes, verdict.witnesses),
     ...natsFindings(nodes),
     ...gossipFindings(nodes, verdict.witnesses),

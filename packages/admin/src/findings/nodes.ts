@@ -56,7 +56,8 @@ export function unreachableFinding(
     return finding('UNREACHABLE', { ...common, advice: 'certificate' })
   if (witnesses.length > 0)
     return finding('UNREACHABLE', { ...common, advice: 'elsewhere', witnesses: listed(witnesses) })
-  const disk = kind === 'nsqd' ? 'a hung disk or frozen volume, ' : ''
+  // With gossip, it is an nsqd that serves discovery.
+  const disk = kind === 'nsqd' || hasGossip ? 'a hung disk or frozen volume, ' : ''
   return finding('UNREACHABLE', { ...common, advice: isSilent ? 'silent' : 'closed', node, disk })
 }
 

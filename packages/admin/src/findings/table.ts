@@ -542,6 +542,8 @@ export const FINDINGS = {
     advice: {
       cause:
         'Remove that cause, and it tries again by itself. "tsq schedule show {name}" lists its due times.',
+      queue:
+        'Remove that cause, and they try again by themselves. "tsq queue-schedule list {name}" shows their due times.',
     },
   },
 
@@ -627,6 +629,23 @@ export const FINDINGS = {
         'Let {servers} catch up. If it does not, read its log, and check its disk and its links. If the log has a write error, restart that server: NATS does not resume by itself.',
       unknown:
         'Add the missing server, or set the stream to three replicas with "nats stream edit".',
+    },
+  },
+  NATS_MEMBER_ABSENT: {
+    levels: ['warning', 'notice'],
+    entry: NATS_DOWN,
+    advice: {
+      forget: 'Start that server. If it is gone for good: tsq cluster forget {member}',
+      start:
+        'Start the servers that are down. NATS can remove a member only while it has its majority.',
+    },
+  },
+  NATS_NAME_SHARED: {
+    levels: ['warning'],
+    entry: NATS_DOWN,
+    advice: {
+      rename:
+        'Stop the server that was copied from the other. If it replaces a lost one, give it the server_name of that one, and start it with an empty store.',
     },
   },
   NATS_FULL: {

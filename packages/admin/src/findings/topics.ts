@@ -288,14 +288,16 @@ export function scheduleFindings(nodes: readonly NodeReport[]): Finding[] {
     .flatMap((node) => node.failing_schedules ?? [])
   return limited(
     Array.from(
-      groupBy(failing, ({ name }) => name),
-      ([name, [one]]) =>
-        finding('SCHEDULE_FAILING', {
-          cause: `schedule ${name} cannot publish to ${one!.topic}: ${one!.error}`,
-          advice: 'cause',
-          name,
-          link: '/schedules',
-        }),
+      groupBy(failing, ({ name, of_queue: isOfQueue }) => `${name} ${isOfQueue}`),
+      ([, [one]]) => {
+        const { name, topic, error, of_queue: isOfQueue } = one!
+        if (isOfQueue === true) {
+          const cause = `the schedules of queue ${name} cannot add their jobs: ${error}`
+          return finding('SCHEDULE_FAILING', { cause, advice: 'queue', name })
+        }
+        const cause = `schedule ${name} cannot publish to ${topic}: ${error}`
+        return finding('SCHEDULE_FAILING', { cause, advice: 'cause', name, link: '/schedules' })
+      },
     ),
   )
 }

@@ -31,6 +31,15 @@ const ISO_TIME = /^[\dT:.Z-]{1,30}$/
 
 const bodyBytes = integer('The size of the whole body in bytes, before truncation.')
 
+const children = object(
+  {
+    total: integer('How many children the message has.'),
+    ended: integer('How many of them have ended.'),
+  },
+  {},
+  { description: 'Present for a deferred message that waits for its children. It has no `due`.' },
+)
+
 export const MESSAGE = object(
   {
     id: textLike(MESSAGE_ID, 'The message id: 16 hexadecimal digits.'),
@@ -51,6 +60,7 @@ export const MESSAGE = object(
       'In `/channel/messages`: what the run of a message in flight has last reported.',
     ),
     stopping: boolean('In `/channel/messages`: true for a message in flight that is cancelled.'),
+    children,
     result_json: exactText(
       'In `/channel/messages`: the result in a finished record. Empty if the handler has returned nothing.',
     ),
@@ -105,6 +115,9 @@ export const COUNTS = object(
     paused: boolean('True if the channel or its topic is paused.'),
   },
   {
+    waiting_for_children: integer(
+      'How many of the deferred messages wait for their children. Absent if none does.',
+    ),
     records: RECORDS,
     nodes: list(
       address(),
@@ -183,6 +196,7 @@ const MESSAGE_IN_CHANNEL = object(
       'How many runs ended with their worker, and so used no attempt. Absent if none is known.',
     ),
     started: integer('When a message in flight was delivered, in Unix milliseconds.'),
+    children,
     record: RECORD,
     why: text('How the last delivery of a dead letter failed.'),
     error: text(

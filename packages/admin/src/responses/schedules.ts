@@ -84,6 +84,7 @@ export const SCHEDULE = object(
           'The due times that were skipped because a message with `id` was pending: their `count`, and the `last`.',
       },
     ),
+    declared: boolean('True if a channel of its topic has declared the schedule.'),
     changed: boolean(
       'In the response to `PUT`: false if the schedule had this definition already.',
     ),

@@ -103,11 +103,13 @@ export function homeAmong<N extends { readonly address: string; readonly isDrain
 export async function count(answers: Answers<Counts>): Promise<Merged<Counts>> {
   const verdict = await judge(answers, () => false)
   const bodies = verdict.replies.map(({ body }) => body)
-  const sum = (state: 'waiting' | 'deferred' | 'in_flight' | 'dead'): number =>
-    bodies.reduce((before, body) => before + body[state], 0)
+  const sum = (
+    state: 'waiting' | 'deferred' | 'waiting_for_children' | 'in_flight' | 'dead',
+  ): number => bodies.reduce((before, body) => before + (body[state] ?? 0), 0)
   const total = {
     waiting: sum('waiting'),
     deferred: sum('deferred'),
+    waiting_for_children: sum('waiting_for_children') || undefined,
     in_flight: sum('in_flight'),
     dead: sum('dead'),
     paused: bodies.some(({ paused }) => paused),

@@ -169,6 +169,12 @@ test('a node that accepts the connection but does not answer may have a hung dis
   assert.match((await findingFor('/reset', 60_000)).next, /^Check that it is running/)
 })
 
+test('silent discovery may be a hung disk only where the nodes serve it', () => {
+  const server = { node: 'a:4151', kind: 'nsqlookupd', error: 'no answer', isSilent: true } as const
+  assert.match(unreachableFinding(server, [], true).next, /hung disk/)
+  assert.doesNotMatch(unreachableFinding(server, [], false).next, /hung disk/)
+})
+
 test('a node whose certificate is not accepted is not taken for a stopped one', () => {
   for (const reason of [
     'CERT_HAS_EXPIRED',

@@ -21,11 +21,19 @@ type StatusNote = {
   readonly lasts?: () => boolean
 }
 
+/** Written after a line's text, so that programs need not depend on its wording. */
+type Fields = {
+  readonly code?: 'term_lost' | 'consumers_turned_away'
+  readonly shard?: number
+}
+
+type Note = StatusNote & Fields
+
 /** The log for operators. A daemon's logger satisfies it. */
 export interface Logger {
   info(text: string): void
-  readonly warn: (text: string, note?: StatusNote) => void
-  readonly error: (text: string, note?: StatusNote) => void
+  readonly warn: (text: string, note?: Note) => void
+  readonly error: (text: string, note?: Note) => void
 }
 
 export const SILENT_LOGGER: Logger = { info() {}, warn() {}, error() {} }
@@ -44,11 +52,11 @@ export class PrefixedLogger implements Logger {
     this.#parent.info(this.#prefix + text)
   }
 
-  warn(text: string, note?: StatusNote): void {
+  warn(text: string, note?: Note): void {
     this.#parent.warn(this.#prefix + text, note)
   }
 
-  error(text: string, note?: StatusNote): void {
+  error(text: string, note?: Note): void {
     this.#parent.error(this.#prefix + text, note)
   }
 }

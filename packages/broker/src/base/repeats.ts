@@ -13,8 +13,13 @@ import {
 
 const REPEAT = new HeaderFinder('##repeat')
 const OF_ONE_PUBLISH = new Set(['##repeat', '##repeat_error', '##added', '##cancel', '##unsent'])
-/** How much of an error is kept beyond its dead letter. */
-export const MAX_ERROR_LENGTH = 500
+const MAX_ERROR_LENGTH = 500
+
+/** The part of an error that is kept beyond its dead letter. It never ends with half of a character. */
+export function shortError(error: string): string {
+  const splitsPair = (error.codePointAt(MAX_ERROR_LENGTH - 1) ?? 0) > 0xffff
+  return error.slice(0, MAX_ERROR_LENGTH - (splitsPair ? 1 : 0))
+}
 
 /** Whether a message, whose headers end where its body begins, was published by a rerun. */
 export function isRerun(source: Buffer, headers: number, body: number): boolean {

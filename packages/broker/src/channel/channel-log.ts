@@ -47,6 +47,7 @@ import type { WindowView } from '../window/window.ts'
 import { ChannelFilter } from './filter/channel-filter.ts'
 import { FilterHistory } from './filter/filter-history.ts'
 import { type Filter, formatFilter } from '../settings/values/filter.ts'
+import { Families } from './families/families.ts'
 import { Recorder } from './finished/recorder.ts'
 import { recordTopicName } from '../base/dead-letter-names.ts'
 import type { QuotaUsage, StoredFilters } from '../storage/stored-state.ts'
@@ -129,6 +130,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#window = state.window
     this.deferral = state.deferral
     this.#messages = state.messages
+    this.#messages.openFamilies = () => new Families(state, shared.clock)
     this.#wakeups = state.wakeups
     this.#counts = state.counts
     this.#warnings = new ChannelWarnings(state.counts, warn)
@@ -281,6 +283,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#activeFilter()?.run()
     if (this.#expiry.passHeld()) this.#wakeups.requestTurn()
     if (this.#host.gate.isOpen(this)) {
+      if (this.#messages.families !== undefined) this.#releaseParents(this.families!)
       const released = this.#deliverableEnd()
       const { keys } = this.#scheduling
       const { isPaused, throttle, isolation } = this.channel
@@ -423,6 +426,18 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
       watches.delete(sequence, listener)
       if (watches.isEmpty && messages.watches === watches) messages.watches = undefined
     }
+  }
+
+  // ---- Jobs with children ---------------------------------------------------------------------------------------
+
+  /** Undefined unless a parent waits for its children. */
+  get families(): Families | undefined {
+    return this.#messages.families as Families | undefined
+  }
+
+  #releaseParents(families: Families): void {
+    if (this.deferral.isComplete) families.release()
+    if (families.isEmpty) this.#messages.families = undefined
   }
 
   // ---- Time -----------------------------------------------------------------------------------------------------
@@ -628,6 +643,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
       dueTimes,
       messages,
       retries,
+      families: this.families,
       index,
       log,
       releasedSequence,

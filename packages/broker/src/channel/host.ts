@@ -42,6 +42,7 @@ export interface ChannelHost<C> {
     | {
         settingsOf(name: ChannelName, given: ChannelValues): ChannelValues
         isOutdated(sequence: number): boolean
+        readonly needed: { firstIn(from: number, to: number): number }
       }
     | undefined
   /**

@@ -17,6 +17,7 @@ import type { KeyIndex } from './order/index/key-index.ts'
 import type { Runs } from './runs/runs.ts'
 import type { ChannelTimes } from './time/channel-times.ts'
 import type { Deferral } from './time/deferral.ts'
+import type { Families } from './families/families.ts'
 import type { DueTimes } from './time/due-times.ts'
 import type { QuotaUsage } from '../storage/stored-state.ts'
 
@@ -34,6 +35,8 @@ export interface ChannelView {
   readonly releasedSequence: number
   readonly dueTimes: Pick<DueTimes, 'offsetMs'>
   readonly times: Pick<ChannelTimes, 'searchDueTimes'>
+  /** Undefined unless a parent waits for its children. */
+  readonly families: Pick<Families, 'countsOf'> | undefined
   readonly retries: { fatalErrorOf(sequence: number): string | undefined }
   readonly messages: {
     readonly filter: MessageFilter | undefined

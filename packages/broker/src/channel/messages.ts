@@ -3,6 +3,7 @@
 import type { HandlerResult } from '@tsq/protocol'
 
 import { assert } from '../base/assert.ts'
+import { isParentTime, PARENT_DUE_MS } from '../log/parents.ts'
 import type { Owner, Subscriber } from './consumers/subscriber.ts'
 import type { Completions } from './leases/completions.ts'
 import type { Interruptions } from './leases/interruptions.ts'
@@ -92,6 +93,13 @@ export interface RunWatcher {
   endRuns(): void
 }
 
+/** Releases the jobs that wait for their children. */
+export interface ParentWatcher {
+  add(parent: number): void
+  ended(sequence: number): void
+  someEnded(): void
+}
+
 /**
  * The only writer of the states of a channel's messages. Other components decide what happens to a
  * message and keep it in their queues, but they can only read the window, through a `WindowView`. A
@@ -102,7 +110,7 @@ export interface RunWatcher {
  * 1. {@link countOf} is the number of messages with cells in that state.
  * 2. An owner's `inFlight` is the number of messages that are `IN_FLIGHT` with the owner's id. A
  *    subscriber's `inFlight` also includes its holder's leases.
- * 3. A message that is `IN_FLIGHT` or `DEFERRED` has a timer.
+ * 3. A message that is `IN_FLIGHT` or `DEFERRED` has a timer, unless it waits for its children.
  * 4. A message that is `HELD` is in exactly one of the sets of `HeldMessages`.
  * 5. A message is settled once, and is counted under one {@link Outcome}.
  */
@@ -127,6 +135,10 @@ export class Messages {
   unsavedResponses: UnsavedResponses | undefined
   /** Undefined unless a replacement waits for a message in flight. */
   replacedRuns: RunWatcher | undefined
+  /** Undefined unless a parent waits for its children. */
+  families: ParentWatcher | undefined
+  /** Creates {@link families}. */
+  openFamilies: (() => ParentWatcher) | undefined
   /** Undefined unless a run has reported progress, or is to stop. */
   runs: Runs | undefined
   /** Undefined unless a message is watched. */
@@ -305,12 +317,15 @@ export class Messages {
 
   countSettled(count: number, outcome: Outcome): void {
     if (outcome !== 'recovered') this.#counts[outcome] += count
-    if (count > 0) this.watches?.someEnded()
+    if (count === 0) return
+    this.watches?.someEnded()
+    this.families?.someEnded()
   }
 
   #countOne(sequence: number, outcome: Outcome): void {
     if (outcome !== 'recovered') this.#counts[outcome] += 1
     this.watches?.ended(sequence, outcome === 'expired' ? outcome : undefined)
+    this.families?.ended(sequence)
   }
 
   /**
@@ -408,6 +423,7 @@ export class Messages {
     if (this.replacedRuns !== undefined) this.replacedRuns.leftFlight(sequence)
     if (this.runs !== undefined) this.runs.leftFlight(sequence)
     if (this.watches !== undefined) this.watches.ended(sequence)
+    if (this.families !== undefined) this.families.ended(sequence)
     return outcome
   }
 
@@ -429,6 +445,7 @@ export class Messages {
       this.recorder !== undefined ||
       this.runs !== undefined ||
       this.watches !== undefined ||
+      this.families !== undefined ||
       this.#hasHistories()
     ) {
       while (count < max && this.finish(first + count, owner) === 'done') count += 1
@@ -474,8 +491,13 @@ export class Messages {
    */
   defer(sequence: number, due: number): void {
     if (this.#window.stateOf(sequence) !== DEFERRED) this.move(sequence, DEFERRED)
-    this.#window.setDeadline(sequence, due)
-    this.#times.expectDue(sequence, due)
+    if (isParentTime(due)) {
+      this.#window.setDeadline(sequence, PARENT_DUE_MS)
+      ;(this.families ??= this.openFamilies!()).add(sequence)
+    } else {
+      this.#window.setDeadline(sequence, due)
+      this.#times.expectDue(sequence, due)
+    }
     this.watches?.changed(sequence)
   }
 
@@ -585,6 +607,7 @@ export class Messages {
     this.leases?.clear()
     this.replacedRuns = undefined
     this.runs = undefined
+    this.families = undefined
     this.watches?.allEnded()
     this.completions = undefined
     this.lastErrors = undefined

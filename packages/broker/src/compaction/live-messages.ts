@@ -6,7 +6,7 @@ import { Holes } from '../log/holes.ts'
 import type { Steps } from '../base/steps.ts'
 import type { CompactedPart } from './compacted-part.ts'
 
-/** How many ranges of held messages are merged per step. */
+/** How many ranges of held messages, or of the records of schedules, are merged per step. */
 const STEP = 4_096
 
 /**
@@ -54,6 +54,7 @@ export class LiveMessages {
       live.#unread.addSorted([...window.droppedAhead.outside(cursor, end)])
       yield* live.#addUnsettled(window, held)
     }
+    for (const kept of topic.schedules?.kept.all ?? []) yield* live.#addAll(kept.slice())
     // Last, so that it includes the messages that were moved during the steps above.
     for (const [from, to] of topic.moves.kept()) live.#unsettled.addRange(from, to)
     live.#unread.subtract(topic.log.holes)
@@ -76,8 +77,12 @@ export class LiveMessages {
       else for (const sequence of window.unsettledSequences(from, to)) this.#unsettled.add(sequence)
       yield
     }
+    yield* this.#addAll(held)
+  }
+
+  *#addAll(sequences: SequenceSet): Steps<void> {
     let count = 0
-    for (const [from, to] of held.ranges()) {
+    for (const [from, to] of sequences.ranges()) {
       this.#unsettled.addRange(from, to)
       if (++count % STEP === 0) yield
     }

@@ -16,6 +16,7 @@
 //   dropped <message id> <letter id>
 //   rerun                                 the record directly follows the new message
 //   stopped                               the checkpoints have the change, and the record only its token
+//   unchanged                             the call has found nothing to change, and the record has only its token
 
 import { type ChannelName, HeaderFinder, withHeaders } from '@tsq/protocol'
 
@@ -33,7 +34,7 @@ export type Change =
   | { readonly kind: 'promoted'; readonly delays: readonly Promotion[] }
   | { readonly kind: 'cancelled'; readonly spared: readonly ChannelName[] }
   | { readonly kind: 'returned' | 'dropped'; readonly messageId: string; readonly letterId: string }
-  | { readonly kind: 'rerun' | 'stopped' }
+  | { readonly kind: 'rerun' | 'stopped' | 'unchanged' }
 
 /** Builds a record in PUB_EXT format: length(uint16) JSON body. */
 export function encodeChange(sequence: number, change: Change, call?: CallKey): Buffer {
@@ -77,7 +78,7 @@ function changeOf(kind: string | undefined, words: readonly string[]): Change | 
   if (kind === 'cancelled') return { kind, spared: words.slice(1) as ChannelName[] }
   if (kind === 'returned' || kind === 'dropped')
     return { kind, messageId: words[0] ?? '', letterId: words[1] ?? '' }
-  return kind === 'rerun' || kind === 'stopped' ? { kind } : undefined
+  return kind === 'rerun' || kind === 'stopped' || kind === 'unchanged' ? { kind } : undefined
 }
 
 function promotionOf(word: string): Promotion {

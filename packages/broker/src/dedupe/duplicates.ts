@@ -28,7 +28,7 @@ import {
   recordKindOf,
 } from './directives.ts'
 import { KeyedIds } from './keyed-ids.ts'
-import type { StoredBatch } from './numbered-batch.ts'
+import type { NumberedBatch, StoredBatch } from './numbered-batch.ts'
 import { KEY_BYTES } from './pair-reader.ts'
 import { MAX_STAGED, PublishedIds } from './published-ids.ts'
 
@@ -272,18 +272,18 @@ export class Duplicates {
   }
 
   /**
-   * Whether a numbered batch, whose first message is at `start`, may be stored without an id in
-   * each message. If so, and the topic accepts it, {@link storeBatch} must follow.
+   * Whether a numbered batch may be stored without an id in each message.
+   * If so, and the topic accepts it, {@link storeBatch} must follow.
    */
-  admitsBatch(batchId: string, source: Buffer, start: number): boolean {
+  admitsBatch({ id, source, start, hasHeaders }: NumberedBatch): boolean {
     if (this.#settings.trackIds === true || this.#isPartition) return false
     const nowMs = (this.#checkedMs = this.#clock.now())
     if (!this.#takesBatches()) {
-      this.#stage(source, start, 1)
+      this.#stage(source, start, 1, hasHeaders)
       return this.#hasNewId(0)
     }
     const ids = (this.#ids ??= this.#makeIds())
-    batchKey.write(batchId, 1, 'latin1')
+    batchKey.write(id, 1, 'latin1')
     if (ids.find(batchKey, 0, MARK_BYTES, nowMs) > 0) return false
     return ids.find(batchKey, 0, batchKey.length, nowMs) === 0
   }
@@ -295,9 +295,7 @@ export class Duplicates {
    * @param append stores that many messages as a numbered batch.
    */
   storeBatch(
-    source: Buffer,
-    start: number,
-    count: number,
+    { source, start, count, hasHeaders }: NumberedBatch,
     next: number,
     append: (count: number) => void,
   ): number {
@@ -310,7 +308,7 @@ export class Duplicates {
     }
     let i = 0
     for (let at = start; i < count; i++, at += SIZE_BYTES + readUint32(source, at)) {
-      if (i % MAX_STAGED === 0) this.#stage(source, at, Math.min(count - i, MAX_STAGED))
+      if (i % MAX_STAGED === 0) this.#stage(source, at, Math.min(count - i, MAX_STAGED), hasHeaders)
       if (!this.#hasNewId(i % MAX_STAGED)) break
       // Added immediately, since the next message in the batch may be its duplicate.
       ids.add(next + i, this.#checkedMs)
@@ -427,14 +425,17 @@ export class Duplicates {
     return lowest
   }
 
-  /** Prepares the lookups for the next `count` messages of an MPUB body, which begin at `start`. */
-  #stage(source: Buffer, start: number, count: number): void {
+  /** Prepares the lookups for the next `count` messages of an MPUB body, which begin at `start`. Any headers have no id. */
+  #stage(source: Buffer, start: number, count: number, hasHeaders = false): void {
     const id = this.#id
     let staged = 0
     let at = start
     for (let i = 0; i < count; i++) {
-      const body = at + SIZE_BYTES
-      at = body + readUint32(source, at)
+      const message = at + SIZE_BYTES
+      const body = hasHeaders
+        ? message + HEADERS_LENGTH_BYTES + source.readUInt16BE(message)
+        : message
+      at = message + readUint32(source, at)
       if (id.find(source, body, body, at)) {
         this.#ids ??= this.#makeIds()
         this.#ids.stage(staged, id.value.bytes, id.value.start, id.value.end)

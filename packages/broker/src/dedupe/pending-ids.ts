@@ -5,6 +5,7 @@ import {
   extensionBytesAt,
   frameBytesAt,
   HEADERS_AT,
+  HEADERS_LENGTH_BYTES,
   MESSAGE_BODY_OFFSET,
 } from '@tsq/protocol'
 
@@ -35,6 +36,7 @@ import { IdTable } from './id-table.ts'
 import { PendingPairs } from './pending-pairs.ts'
 import { RunningIds } from './running-ids.ts'
 import { SharedIds } from './shared-ids.ts'
+import { StoredFamilies } from './stored-families.ts'
 import type { Fanout } from '../part/fanout.ts'
 import type { RecordedChanges } from '../part/recorded-changes.ts'
 import { SAVE_WITHIN_MS } from '../part/removals.ts'
@@ -89,6 +91,7 @@ export class PendingIds {
   readonly pairs: PendingPairs | undefined
   readonly replacedRuns = new RunningIds((sequence) => this.isRunning(sequence))
   readonly part: TrackedPart
+  readonly families: StoredFamilies
   /**
    * Messages that are delivered although they may not be durable. A publish must not be discarded
    * as a duplicate of such a message.
@@ -124,6 +127,7 @@ export class PendingIds {
 
   constructor(part: TrackedPart, dedupeBy: string, seed: number, dedupeWithin?: string) {
     this.part = part
+    this.families = new StoredFamilies(part, (sequence) => this.#isPending(sequence))
     this.#dedupeBy = dedupeBy
     this.table = new IdTable(seed, (sequence) => this.#isPending(sequence))
     this.#id = new ValueFinder(dedupeBy, '##id')
@@ -220,6 +224,7 @@ export class PendingIds {
     const { log, channels } = this.part
     const returned = this.#returned
     this.table.sweep()
+    this.families.sweep()
     while (returned.next() < log.firstSequence) returned.delete(returned.next())
     let backlog = log.countBetween(this.part.releasedSequence, log.endSequence)
     for (const { pendingCount } of channels.values()) backlog += pendingCount
@@ -261,6 +266,13 @@ export class PendingIds {
       if (channel.admin.isPending(sequence) && !channel.isStopped(sequence)) return false
     }
     return true
+  }
+
+  /** Whether a message's stopped run has ended in this turn, so that the next turn cancels it. */
+  hasStopped(sequence: number): boolean {
+    for (const channel of this.part.channels.values())
+      if (channel.isStopped(sequence)) return !this.isRunning(sequence) && this.isStopping(sequence)
+    return false
   }
 
   /** The channels that have a message in flight. */
@@ -337,6 +349,19 @@ export class PendingIds {
     this.pairs?.add(sequence)
   }
 
+  /** Notes a message with headers that was just stored for one channel, and may be a retried child. */
+  returned(sequence: number, message: Buffer, marker: number): void {
+    const body = HEADERS_LENGTH_BYTES + message.readUInt16BE(0)
+    this.families.read(sequence, message, HEADERS_LENGTH_BYTES, body, marker)
+    this.families.linkReturned()
+  }
+
+  /** Cancels the children of parents that no channel has yet, and so no channel can take them along. */
+  dropChildrenOf(unreleased: readonly number[], successors: SuccessorLog, range: Range): void {
+    const children = this.families.childrenOf(unreleased)
+    if (children.length > 0) this.drop(children, successors, range, 'cancelled')
+  }
+
   /**
    * Removes superseded messages from all channels, except those in `spared`.
    *
@@ -369,6 +394,7 @@ export class PendingIds {
       if (channel.admin.cancel(released, how)) this.part.recorded.onceSynced(channel, pin())
     }
     if (released.length === all.length) return
+    this.dropChildrenOf(all.slice(released.length), successors, range)
     recordUnreleased(this.part, all.slice(released.length), how)
     this.part.fanout.hide(all.slice(released.length))
     for (const one of all.slice(released.length)) log.holes.add(one, one + 1)
@@ -428,6 +454,7 @@ export class PendingIds {
       const dueMs = chunk.nextDeferred(next) === next ? chunk.dueMsOf(next) : 0
       this.#restoreFrame(next, chunk.bytes, chunk.offsetOf(next), chunk.hasHeaders(next), dueMs)
     }
+    this.#completeFamilies([log.tailSequence, log.committedSequence])
     this.#dropped.clear()
     this.#sparing = []
     this.#promotions = []
@@ -448,11 +475,12 @@ export class PendingIds {
   }
 
   /**
-   * Whether {@link copyFrom} would miss nothing. It cannot copy replacements that wait for a run,
-   * which only reading the log restores.
+   * Whether {@link copyFrom} would miss nothing. It cannot copy replacements that wait for a run, or
+   * families, which only reading the log restores.
    */
   get canBeCopied(): boolean {
     if (this.error !== undefined || this.part.gate.hasPendingReplacements) return false
+    if (this.families.hasPendingParent) return false
     return [...this.part.channels.values()].every((one) => !one.admin.hasReplacedRuns)
   }
 
@@ -510,7 +538,15 @@ export class PendingIds {
       if (some.length > 0) this.drop(some, log, [from, next], how)
     }
     this.#repeatPromotions()
+    this.#completeFamilies([from, next])
     return next
+  }
+
+  /** Removes the orphans among the messages just read, and makes parents wait for their retried children. */
+  #completeFamilies(read: Range): void {
+    const orphans = this.families.takeOrphans()
+    if (orphans.length > 0) this.drop(orphans, this.part.log, read, 'cancelled')
+    this.families.linkReturned()
   }
 
   #repeatPromotions(): void {
@@ -578,6 +614,7 @@ export class PendingIds {
     const cancelled = isCancellation ? cancelledBy(frames, headers, body) : 0
     const end = at + frameBytesAt(frames, at)
     if (isCancellation) this.#omit(sequence)
+    else this.families.read(sequence, frames, headers, body, dueMs)
     if (cancelled > 0) {
       const kind = recordKindOf(frames, body, end)
       if (kind !== undefined) return kind === 'cancelled' ? this.#omit(cancelled) : 0

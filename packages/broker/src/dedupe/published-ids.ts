@@ -207,18 +207,42 @@ export class PublishedIds {
   /** Adds the other messages of a numbered batch of `count`, after {@link add} for its first message. */
   addFollowers(firstSequence: number, count: number): void {
     this.hasFollowers = true
-    for (let i = 1; i < count; i++) {
-      this.#makeRoom()
-      const index = this.#nextIndex
-      const hashes = this.#hashes
-      const to = index * HASH_WORDS
-      hashes[to] = hashes[to + 1] = hashes[to + 2] = 0
-      hashes[to + 3] = i
-      this.#sequences[index] = firstSequence + i
-      this.#next += 1
-      this.#nextIndex = index + 1 === this.#capacity ? 0 : index + 1
+    for (let i = 1; i < count;) {
+      const isShort = this.#next - this.#oldest + count - i > this.#capacity
+      if (isShort && this.#capacity < this.#max) this.#resize(this.#max)
+      // As many as fit before the ring wraps around.
+      const some = Math.min(count - i, this.#capacity - this.#nextIndex)
+      this.#evictFor(some)
+      this.#writeFollowers(firstSequence, i, some)
+      i += some
     }
     this.#lastSequence = Math.max(this.#lastSequence, firstSequence + count - 1)
+  }
+
+  /** Frees the next `count` places of the ring, which lie before its end. */
+  #evictFor(count: number): void {
+    const excess = this.#next - this.#oldest + count - this.#capacity
+    if (excess <= 0) return
+    const first = this.#oldestIndex
+    const end = first + excess
+    for (let index = first; index < end; index++)
+      if (!this.#isFollower(index)) this.#removeFromTable(index)
+    this.#oldest += excess
+    this.#oldestIndex = end === this.#capacity ? 0 : end
+  }
+
+  #writeFollowers(firstSequence: number, firstPosition: number, count: number): void {
+    const hashes = this.#hashes
+    const sequences = this.#sequences
+    const first = this.#nextIndex
+    const end = first + count
+    hashes.fill(0, first * HASH_WORDS, end * HASH_WORDS)
+    for (let index = first, i = firstPosition; index < end; index++, i++) {
+      hashes[index * HASH_WORDS + 3] = i
+      sequences[index] = firstSequence + i
+    }
+    this.#next += count
+    this.#nextIndex = end === this.#capacity ? 0 : end
   }
 
   /** The sequence number of the message at `index` in the batch whose first id the last lookup has found, or 0. */

@@ -1,3 +1,4 @@
+import { isDefect } from '../base/assert.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { LogReader } from '../log/reading/log-reader.ts'
 import type { Clock } from '../time/clock.ts'
@@ -114,7 +115,14 @@ export class ReplayReader {
         break
       }
     }
-    this.#next = next
+    try {
+      for (const orphan of pending.families.takeOrphans()) superseded.push(orphan)
+      pending.families.linkReturned()
+      this.#next = next
+    } catch (cause) {
+      if (isDefect(cause)) throw cause
+      error ??= cause as Error
+    }
     superseded.sort((a, b) => a - b)
     for (const { admin } of channels.values()) admin.cancelAgain(superseded)
     return error

@@ -112,11 +112,12 @@ function restoreFrame(
     if (isCancellation) duplicates.restoreCall(sequence, latestMs, frames, headers, body)
     return
   }
-  if (hasHeaders) duplicates.restoredBatch = StoredBatch.at(sequence, frames, at, headers, body)
+  if (hasHeaders && duplicates.restoredBatch?.has(sequence, frames, at) !== true)
+    duplicates.restoredBatch = StoredBatch.at(sequence, frames, at, headers, body)
   const batch = duplicates.restoredBatch
-  if (dueMs === 0 && batch?.has(sequence, frames, at) === true) {
+  if (dueMs >= 0 && batch?.has(sequence, frames, at) === true) {
     const { messages } = batch
-    messages.set(sequence - batch.firstSequence, frames, body, end)
+    messages.set(sequence - batch.firstSequence, frames, headers, body, end)
     const { bytes, bodyStart } = messages
     duplicates.restore(sequence, latestMs, bytes, HEADERS_LENGTH_BYTES, bodyStart, messages.end)
     return

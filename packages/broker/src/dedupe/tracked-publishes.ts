@@ -276,7 +276,11 @@ export class TrackedPublishes {
       earlier = owner.find(id.bytes, id.start, id.end)
     }
     this.#owner = owner
-    return earlier > 0 && action !== 'cancel' && owner.isDying(earlier) ? 0 : earlier
+    if (earlier === 0 || action === 'cancel') return earlier
+    if (!owner.hasStopped(earlier)) return owner.isDying(earlier) ? 0 : earlier
+    // Its cancellation will free the id.
+    this.#facts.recent = 0
+    return 0
   }
 
   // ---- Applying a decision --------------------------------------------------------------------------------------
@@ -472,14 +476,17 @@ export class TrackedPublishes {
 
   /**
    * Saves in `topic.json` that the earlier messages have lost their ids. Usually the directive in the
-   * log is enough for that, but a paused topic may drop what it withholds.
+   * log is enough for that, but a paused topic may drop what it withholds. The directives must be
+   * durable first, or a power cut could keep the list and lose them.
    */
   #listFreedIds(): void {
-    const { log, removals } = this.pending.part
+    const { log, moves, removals } = this.pending.part
     const stored = this.#withheld.filter(({ sequence }) => log.exists(sequence))
     this.#withheld = []
-    const freed = new Set(stored.flatMap(({ holders }) => holders))
-    removals.free([...freed].toSorted((a, b) => a - b).map((one) => [one, one + 1]))
+    for (const { sequence, holders } of stored)
+      for (const holder of holders) moves.add(holder, log, sequence)
+    const freed = [...new Set(stored.flatMap(({ holders }) => holders))].toSorted((a, b) => a - b)
+    if (freed.length > 0) moves.whenSynced(() => removals.free(freed.map((one) => [one, one + 1])))
   }
 
   /** Removes the messages that this turn has superseded. Runs after the write and before any delivery. */

@@ -18,6 +18,9 @@ interface CleanerHost {
   readonly pins: Iterable<Pin>
   /** Messages from here on have not been released to channels. */
   readonly releasedSequence: number
+  readonly schedules:
+    | { readonly isRestored: boolean; readonly kept: { keeps(from: number, to: number): boolean } }
+    | undefined
 }
 
 /** Deletes the consumed part of a topic's log, except for what is retained as history. */
@@ -58,7 +61,7 @@ export class LogCleaner {
     this.#retainedSequence = isPartlyPast ? current.firstSequence : end
     for (const { from } of pins) end = Math.min(end, from)
     const isNeeded = (from: number, to: number, isLast: boolean): boolean => {
-      if (this.#topic.moves.keeps(from, to)) return true
+      if (this.#topic.moves.keeps(from, to) || this.#hasSchedules(from, to)) return true
       for (const channel of channels.values()) {
         // If a crash left no segment at all, the messages in the channel's stale checkpoint would be reported as lost.
         const isNamed = isLast && channel.checkpoints.isUnsaved && !channel.isEphemeral
@@ -67,6 +70,12 @@ export class LogCleaner {
       return false
     }
     log.deleteBelow(end, isNeeded, (segment) => this.listed.isListed(segment))
+  }
+
+  /** Whether the log's schedules need a message of the range, end exclusive. */
+  #hasSchedules(from: number, to: number): boolean {
+    const { schedules } = this.#topic
+    return schedules !== undefined && (!schedules.isRestored || schedules.kept.keeps(from, to))
   }
 
   /** Like `#end`, but includes ephemeral channels. */
@@ -78,7 +87,8 @@ export class LogCleaner {
 
   /** Compaction must not touch messages from here on: history, the deduplication window, and unreleased messages. */
   get compactableEnd(): number {
-    const { pins, releasedSequence, retention } = this.#topic
+    const { pins, releasedSequence, retention, schedules } = this.#topic
+    if (schedules?.isRestored === false) return 0
     let end = retention.startOf(this.#end)
     // Segments that a channel has not passed yet may become history.
     if (end === this.#end) end = retention.startOf(releasedSequence)
@@ -169,9 +179,10 @@ export class LogCleaner {
     return retention.isOn && log.countBetween(start, to) > 0
   }
 
-  /** Whether a message of the range, end exclusive, is pending in a durable channel, or kept for the first channel. */
+  /** Whether a message of the range, end exclusive, is pending in a durable channel, or kept for the first channel or a schedule. */
   hasPending(from: number, to: number): boolean {
     const { channels, log } = this.#topic
+    if (this.#hasSchedules(from, to)) return true
     const past = this.#end
     // Comparing `to` is not enough: an unclean shutdown skips millions of sequence numbers.
     if (log.countBetween(Math.max(from, past), to) > 0) return true

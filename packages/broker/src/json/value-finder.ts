@@ -2,6 +2,7 @@
 
 import {
   extensionBytesAt,
+  fieldsOf,
   frameBytesAt,
   HeaderFinder,
   HEADERS_AT,
@@ -9,14 +10,12 @@ import {
   MESSAGE_BODY_OFFSET,
 } from '@tsq/protocol'
 
-import { JsonPointer } from './json-pointer.ts'
 import { JsonValue } from './json-value.ts'
-
-const POINTER = 'json:'
+import { MessageFields } from './message-fields.ts'
 
 /** Returns a canonical JSON value in the form in which a {@link ValueFinder} for `source` finds it. */
 export function asFoundBy(source: string, json: Buffer): Buffer {
-  if (!source.startsWith(POINTER)) return json
+  if (fieldsOf(source).length === 0) return json
   const value = new JsonValue()
   value.set(json, 0, json.length)
   value.unquoteNumber()
@@ -27,27 +26,28 @@ export function asFoundBy(source: string, json: Buffer): Buffer {
 export class ValueFinder {
   /** The value that was found last. */
   readonly value = new JsonValue()
-  /** Whether it is a fallback id that stands in for a value at the pointer. */
+  /** Whether it is a fallback id that stands in for the value of the fields. */
   isFallback = false
   readonly #header: HeaderFinder | undefined
-  readonly #pointer: JsonPointer | undefined
+  readonly #fields: MessageFields | undefined
   readonly #isBody: boolean
-  /** Whether the header can be a fallback id, and there is a pointer to prefer to one. */
+  /** Whether the header can be a fallback id, and there are fields to prefer to one. */
   readonly #ranksIds: boolean
   readonly #joinsNumbers: boolean
 
   /**
-   * @param source `body`, `json:` followed by a pointer into the body, or anything else for the header only.
-   * @param header takes precedence over the pointer, unless it is `##id` with a fallback id.
+   * @param source `body`, fields such as `json:/id` or `header:source,json:/id`, or anything else for the header only.
+   * @param header takes precedence over the fields, unless it is `##id` with a fallback id.
    * @param joinsNumbers whether `"7"` is found as `7`. A header is always a string, so it could not
-   *   otherwise name a number in the body. Without a pointer there are no numbers to join.
+   *   otherwise name a number in the body. Without fields there are no numbers to join.
    */
   constructor(source: string, header: string | undefined, joinsNumbers = true) {
     if (header !== undefined) this.#header = new HeaderFinder(header)
     this.#isBody = source === 'body'
-    if (source.startsWith(POINTER)) this.#pointer = new JsonPointer(source.slice(POINTER.length))
-    this.#ranksIds = header === '##id' && this.#pointer !== undefined
-    this.#joinsNumbers = joinsNumbers && this.#pointer !== undefined
+    const fields = fieldsOf(source)
+    if (fields.length > 0) this.#fields = new MessageFields(fields)
+    this.#ranksIds = header === '##id' && this.#fields !== undefined
+    this.#joinsNumbers = joinsNumbers && this.#fields !== undefined
   }
 
   /** Like {@link find}, for the message whose frame is at `start`. */
@@ -82,7 +82,7 @@ export class ValueFinder {
     const header = this.#header
     if (headers < body && header?.find(bytes, headers, body) === true) {
       if (this.#ranksIds && isFallbackId(bytes, header.start, header.end)) {
-        this.isFallback = !this.#findInBody(bytes, body, end)
+        this.isFallback = !this.#fields!.read(value, bytes, headers, body, end)
         if (this.isFallback) value.read(bytes, header.start - 1, header.end + 1)
         return true
       }
@@ -90,14 +90,6 @@ export class ValueFinder {
       value.read(bytes, header.start - 1, header.end + 1)
       if (!value.isEmptyString) return true
     }
-    return this.#findInBody(bytes, body, end)
-  }
-
-  #findInBody(bytes: Uint8Array, body: number, end: number): boolean {
-    const { value } = this
-    const pointer = this.#pointer
-    if (pointer?.find(bytes, body, end) !== true) return false
-    value.read(bytes, pointer.start, pointer.end)
-    return !value.isEmptyString
+    return this.#fields?.read(value, bytes, headers, body, end) === true
   }
 }

@@ -1,4 +1,4 @@
-import { HeaderFinder, isRecordTopic, MESSAGE_ID_BYTES } from '@tsq/protocol'
+import { fieldsOf, HeaderFinder, isRecordTopic, MESSAGE_ID_BYTES } from '@tsq/protocol'
 
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { RECORD_ID, splitRecord } from '../channel/finished/format.ts'
@@ -12,6 +12,7 @@ import type { TopicLog } from '../log/topic-log.ts'
 /** How many entries are read per step. */
 const STEP = 4_096
 const DEAD_ID = new HeaderFinder('##dead_id')
+const DROPPED_LETTER = new HeaderFinder('##finished_letter')
 
 type OnPublishId = (sequence: number, earlier: number) => void
 
@@ -84,11 +85,14 @@ export class KeptIndex {
 
   #add(sequence: number, found: FoundFrame, onPublishId: OnPublishId): void {
     if (!this.#kept.admin.isPending(sequence)) return
-    const isIdInRecordBody = this.#messageId === RECORD_ID && this.#dedupeBy.startsWith('json:')
+    const isIdInRecordBody = this.#messageId === RECORD_ID && fieldsOf(this.#dedupeBy).length > 0
     const { bytes, start, hasHeaders } = isIdInRecordBody ? splitRecord(found).frame : found
     const id = this.#messageId
     if (hasHeaders && id.findInFrame(bytes, start)) {
-      this.byMessageId.find(bytes, id.start, Math.min(id.end, id.start + MESSAGE_ID_BYTES))
+      const idEnd = Math.min(id.end, id.start + MESSAGE_ID_BYTES)
+      const isKnown = this.byMessageId.find(bytes, id.start, idEnd) > 0
+      // A replay has ended the message since it died. Dropping its old dead letter does not undo that.
+      if (isKnown && id === RECORD_ID && DROPPED_LETTER.findInFrame(bytes, start)) return
       this.byMessageId.set(sequence)
     }
     if (!this.publishId.findInFrame(bytes, start, hasHeaders)) return

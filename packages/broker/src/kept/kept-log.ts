@@ -13,11 +13,14 @@ import type { TopicState } from '../storage/stored-state.ts'
 import type { Clock } from '../time/clock.ts'
 import { SequenceSet } from '../window/sequence-set.ts'
 import { firstKeptIn, KeptIndex, keyOf } from './kept-index.ts'
+import { NeededRecords } from './needed-records.ts'
 
 /** How many reused ids are remembered while the index is incomplete. */
 const MAX_UNCHECKED = 1_000_000
 /** Every save writes all ranges of outdated entries, so more than this many are saved less often. */
 const SAVED_RANGES_PER_SECOND = 5_000
+/** So that a series of deaths causes few writes. */
+const FAMILY_SAVE_MS = 3_600_000
 const REREAD_MS = 4_000
 const WARN_INTERVAL_MS = 60_000
 
@@ -32,6 +35,9 @@ interface KeptPart extends PartState, Pick<CompactedPart, 'saver' | 'deleteUnnee
 export class KeptLog {
   /** Some records were given up until this time, in Unix ms; 0 if none was. */
   missingUntilMs: number
+  /** For dead letters: when a parent or a child has last died, in Unix ms and up to an hour late; 0 if none has. */
+  familyDiedMs: number
+  readonly needed: NeededRecords
   readonly #part: KeptPart
   readonly #clock: Clock
   readonly #random: () => number
@@ -51,13 +57,16 @@ export class KeptLog {
     part: KeptPart,
     host: { readonly clock: Clock; readonly random: () => number },
     stored: TopicState,
+    neededFromMs: () => number,
   ) {
+    this.needed = new NeededRecords(part.log, neededFromMs)
     this.#part = part
     this.#clock = host.clock
     this.#random = host.random
     for (const [from, to] of stored.outdated ?? []) this.#outdated.addRange(from, to)
     this.#keptForMs = stored.keptForMs
     this.missingUntilMs = stored.missingUntilMs ?? 0
+    this.familyDiedMs = stored.familyDiedMs ?? 0
   }
 
   get channel(): ChannelLog | undefined {
@@ -81,6 +90,7 @@ export class KeptLog {
     return {
       ...(outdated.length > 0 && { outdated }),
       ...(this.#keptForMs !== undefined && { keptForMs: this.#keptForMs }),
+      ...(this.familyDiedMs > 0 && { familyDiedMs: this.familyDiedMs }),
       ...(this.missingUntilMs > 0 && { missingUntilMs: this.missingUntilMs }),
     }
   }
@@ -197,6 +207,14 @@ export class KeptLog {
     this.#save()
   }
 
+  /** Notes a dead letter whose job will need the records of other jobs if it is retried. */
+  noteDeathInFamily(): void {
+    const nowMs = this.#clock.wallMs()
+    if (nowMs <= this.familyDiedMs) return
+    this.familyDiedMs = Math.ceil(nowMs) + FAMILY_SAVE_MS
+    this.#save()
+  }
+
   /** Saves the latest gap and the outdated entries without waiting for a checkpoint. */
   saveMarks(): void {
     if (this.channel !== undefined) this.#part.saver.trySaveState()
@@ -215,8 +233,11 @@ export class KeptLog {
     if (channel === undefined || !isRecordTopic(name)) return undefined
     const first = Math.max(firstKeptIn(channel), channel.cursor)
     if (first >= releasedSequence) return undefined
-    for (const segment of log.segmentsBelow(Infinity))
-      if (segment.endSequence > first) return segment
+    for (const segment of log.segmentsBelow(Infinity)) {
+      if (segment.endSequence <= first) continue
+      const end = Math.min(segment.endSequence, releasedSequence)
+      return this.needed.firstIn(first, end) === end ? segment : undefined
+    }
     return undefined
   }
 

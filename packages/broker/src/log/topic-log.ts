@@ -22,6 +22,7 @@ import { assert } from '../base/assert.ts'
 import { diskFailure, type PublishFailure } from './outcomes.ts'
 import type { TopicReplica } from './replicator.ts'
 import type { AckAfter, LogContext, LogEvents } from './context.ts'
+import type { Tail } from './memory/tail.ts'
 import { LogWriter } from './disk/log-writer.ts'
 import { firstSafeSequence } from './disk/recovery.ts'
 import type { Segment } from './disk/segment.ts'
@@ -188,17 +189,14 @@ export class TopicLog extends ReadableLog {
     this.tail.appendMany(source, start, count, timestamp, prefix)
   }
 
-  /** Appends a message with headers, and then what {@link appendMany} does. It refuses all or none. */
-  appendManyAfter(
-    first: Buffer,
-    source: Buffer,
-    start: number,
-    count: number,
-    timestamp: TimestampNs,
-    prefix: number,
-  ): void {
-    this.appendWithHeaders(first, 0, first.length, timestamp, prefix, 0)
-    this.tail.appendMany(source, start, count, timestamp, prefix)
+  /** Appends the rest of a batch whose first message was just appended. It refuses nothing, so a batch stays whole. */
+  get continuation(): Pick<Tail, 'appendMany' | 'appendWithHeaders'> {
+    return this.tail
+  }
+
+  /** Refuses messages of this total size now, if {@link append} would refuse one of them. @throws {PublishFailure} */
+  admit(bytes: number): void {
+    if (this.failure !== undefined) this.#refuseUnsafe(bytes)
   }
 
   /**

@@ -143,8 +143,10 @@ export class AdoptedTopics extends MountedDataPath {
   #isSettled(): boolean {
     if (this.openParts.size < this.folders.size) return false
     // The adopted data is deleted next, so the successors of its moved messages must be durable.
+    // Its schedules wait there until the topic is partitioned.
     for (const topic of this.openParts.values())
-      if (unsettledIn(topic) > 0 || !topic.moves.isEmpty) return false
+      if (unsettledIn(topic) + (topic.schedules?.count ?? 0) > 0 || !topic.moves.isEmpty)
+        return false
     return true
   }
 

@@ -87,6 +87,10 @@ export abstract class MountedDataPath implements PartHost {
     return this.own.partsOf(name)
   }
 
+  sourceOfRecords(name: TopicName): ReturnType<PartHost['sourceOfRecords']> {
+    return this.own.sourceOfRecords(name)
+  }
+
   /** The open logs. */
   get parts(): readonly TopicPart[] {
     return [...this.openParts.values()]
@@ -94,6 +98,10 @@ export abstract class MountedDataPath implements PartHost {
 
   find(name: string): TopicPart | undefined {
     return this.openParts.get(name)
+  }
+
+  schedulesOpened(name: TopicName): void {
+    this.own.schedulesOpened(name)
   }
 
   onDefect(error: unknown): void {

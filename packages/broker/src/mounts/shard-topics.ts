@@ -109,6 +109,7 @@ export class ShardTopics extends MountedDataPath {
       if (isRenewed) part.saver.saveState()
       yield
       yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds?.get(part.epoch))
+      yield* part.restoreSchedules(folder)
     }
     for (const { name } of folders) this.#unopened.delete(name)
     const opened = folders.flatMap(({ name }) => this.find(name) ?? [])
@@ -152,6 +153,7 @@ export class ShardTopics extends MountedDataPath {
       parts.push(part)
       yield
       yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds, pendingIds)
+      yield* part.restoreSchedules(draft)
     }
     // A message is settled only once its dead letter is acknowledged, which may have come too late for the checkpoint.
     recoverDeadLetters(parts)

@@ -3,6 +3,7 @@
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { endOfExpired } from '../channel/delivery/expiry.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
+import { childCountOf, isParentTime } from '../log/parents.ts'
 import { keyUsageUnitOf } from '../settings/table.ts'
 import { ageMarginOf, type Clock } from '../time/clock.ts'
 import type { PartState } from './part-state.ts'
@@ -45,6 +46,8 @@ export class Fanout {
    * stream yet.
    */
   #unreplicated: Deferred[] = []
+  /** In a partition: the latest job with children that was committed. */
+  #lastParent = 0
   #failedSequence = Infinity
   #unreleasedBytes: UnreadBytes | undefined
   #unreleasedLimit: UnreleasedLimit | undefined
@@ -70,18 +73,25 @@ export class Fanout {
 
   /**
    * Messages below this sequence number may be released. They are committed, and in a partition
-   * also replicated.
+   * also replicated. No child is among them unless its parent is.
    */
   get endSequence(): number {
     const { log, traits } = this.#part
     if (!traits.releasesAfterReplication) return log.committedSequence
-    return Math.min(log.ackedSequence, log.committedSequence, this.#failedSequence)
+    const end = Math.min(log.ackedSequence, log.committedSequence, this.#failedSequence)
+    if (this.#lastParent < end) return end
+    const [parent = end, dueMs = 0] =
+      this.#unreplicated.find(([at, due]) => at >= end && isParentTime(due)) ?? []
+    return Math.min(end, parent - (childCountOf(dueMs) ?? 0))
   }
 
   /** Handles `count` newly committed messages, of which some may be deferred. */
   committed(count: number, deferred: readonly Deferred[]): void {
-    if (!this.#part.traits.releasesAfterReplication) this.#release(count, deferred)
-    else for (const one of deferred) this.#unreplicated.push(one)
+    if (!this.#part.traits.releasesAfterReplication) return this.#release(count, deferred)
+    for (const one of deferred) {
+      this.#unreplicated.push(one)
+      if (isParentTime(one[1])) this.#lastParent = one[0]
+    }
   }
 
   /** Releases a partition's messages that have now reached the replica stream. */

@@ -518,6 +518,7 @@ export class TopicSaver {
   #state(): TopicState {
     const { isPaused, releasedSequence, log, idPrefixes, channels, catalogVersion } = this.#topic
     const { conversion, timesMoved } = this.#topic
+    const { schedulesFrom } = this.#folder!.state
     const holes = this.#durableHoles()
     const marks = this.#topic.marks.all
     const deletedUntilMs = Math.ceil(this.#topic.retention.deletedUntilMs)
@@ -561,6 +562,7 @@ export class TopicSaver {
       ...this.#topic.kept?.state(),
       ...(conversion && { conversion }),
       ...(timesMoved > 0 && { timesMoved }),
+      ...(schedulesFrom !== undefined && { schedulesFrom }),
       ...this.#topic.level.marks,
     }
   }

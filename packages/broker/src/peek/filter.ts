@@ -26,6 +26,7 @@ import { asFoundBy, ValueFinder } from '../json/value-finder.ts'
 const POINTER = 'json:'
 const DEAD_ID = new HeaderFinder('##dead_id')
 const NAME = new HeaderFinder('name')
+const ID_HEADER = new ValueFinder('id', '##id')
 const VALUE = new JsonValue()
 const STARTS_LIKE_NUMBER = /^[-\d]/
 const JSON_STRING = /^"(?:[^"\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/
@@ -106,7 +107,7 @@ export class DeadLetterFilter {
     this.#choice = choice
     const { where, name, publishIds = [], dedupeBy = '' } = choice
     if (name !== undefined) this.#name = canonical(Buffer.from(JSON.stringify(name)))
-    this.#publishId = new ValueFinder(dedupeBy.startsWith(POINTER) ? dedupeBy : 'id', '##id')
+    this.#publishId = new ValueFinder(dedupeBy === 'body' ? 'id' : dedupeBy, '##id')
     this.#publishIds = new Set(publishIds.flatMap(idFormsOf).map((id) => id.toString('latin1')))
     this.#where = new Matcher(where ?? [])
   }
@@ -143,9 +144,11 @@ export class DeadLetterFilter {
   }
 
   #hasPublishId(frames: Buffer, headers: number, body: number, end: number): boolean {
-    if (this.#publishIds.size === 0 || !this.#publishId.find(frames, headers, body, end))
-      return false
-    return this.#publishIds.has(textOf(this.#publishId.value))
+    if (this.#publishIds.size === 0) return false
+    // A handler and its log know a fallback id, even where the id in the body outranks that.
+    return [this.#publishId, ID_HEADER].some(
+      (id) => id.find(frames, headers, body, end) && this.#publishIds.has(textOf(id.value)),
+    )
   }
 
   #hasId(ids: ReadonlySet<string>, frames: Buffer, start: number, hasHeaders: boolean): boolean {

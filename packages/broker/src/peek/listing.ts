@@ -1,5 +1,7 @@
 // Lists the messages of a channel that are in a certain state. Reads only the channel's window and changes nothing.
 
+import type { ChildCounts } from '@tsq/protocol'
+
 import type { ChannelView } from '../channel/interfaces.ts'
 import { DEFERRED, HELD, IN_FLIGHT, WAITING } from '../window/cells.ts'
 import { PAGE_SPAN } from '../window/straggler-page.ts'
@@ -23,6 +25,8 @@ export interface Listed {
   readonly error?: string | undefined
   readonly progress?: string | undefined
   readonly stopping?: true | undefined
+  /** Set for a deferred message that waits for its children. It has no `dueMs`. */
+  readonly children?: ChildCounts | undefined
 }
 
 /** How many due times are searched without a pause. Those of removed messages stay until they pass. */
@@ -53,7 +57,9 @@ export function* listUnsettled(
     if (first.length === limit) first.pop()
     first.push(-key, sequence)
   }
-  const isFound = state === 'deferred' && searchDeferred(view, isTooLate, offer)
+  // A parent has no timer by which it could be found.
+  const hasTimers = state === 'deferred' && view.families === undefined
+  const isFound = hasTimers && searchDeferred(view, isTooLate, offer)
   if (!isFound) first.clear()
   const end = isFound ? 0 : Math.max(window.cursor, window.stragglers.end)
   for (let from = window.skipSettled(0); from < end; from = window.skipSettled(from + PAGE_SPAN)) {
@@ -72,13 +78,18 @@ export function* listUnsettled(
   const offset = view.dueTimes.offsetMs()
   // The channel has kept running between the steps.
   const isStill = (sequence: number): boolean => codes.includes(window.stateOf(sequence))
-  return [...new Set(sequences.toReversed())].filter(isStill).map((sequence) => ({
-    sequence,
-    state,
-    attempts: window.attemptsOf(sequence),
-    dueMs: state === 'waiting' ? undefined : Math.round(window.deadlineOf(sequence) + offset),
-    owner: state === 'in_flight' ? view.messages.subscriberIdOf(sequence) : 0,
-  }))
+  return [...new Set(sequences.toReversed())].filter(isStill).map((sequence) => {
+    const children = view.families?.countsOf(sequence)
+    const isTimed = state !== 'waiting' && children === undefined
+    return {
+      sequence,
+      state,
+      attempts: window.attemptsOf(sequence),
+      dueMs: isTimed ? Math.round(window.deadlineOf(sequence) + offset) : undefined,
+      owner: state === 'in_flight' ? view.messages.subscriberIdOf(sequence) : 0,
+      ...(children !== undefined && { children }),
+    }
+  })
 }
 
 /**

@@ -1,12 +1,13 @@
 // Finds what has become of one message, from the state that its channels keep anyway. It changes nothing.
 
-import type { ChannelName } from '@tsq/protocol'
+import type { ChannelName, ChildCounts } from '@tsq/protocol'
 
 import type { ChannelView } from '../channel/interfaces.ts'
 import { isSkipped } from '../channel/filter/lookup.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
 import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../window/cells.ts'
 import { checkedSequenceOf, sequenceOf } from '../history/positions.ts'
+import { childCountOf, isParentTime } from '../log/parents.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { Topic } from '../topic/topic.ts'
 
@@ -31,6 +32,8 @@ export interface Whereabouts {
   readonly progress?: string
   /** Present for a message in flight that is cancelled. */
   readonly stopping?: true
+  /** Present for a deferred message that waits for its children. It has no `dueMs`. */
+  readonly children?: ChildCounts
 }
 
 export interface Located {
@@ -102,7 +105,7 @@ function withRuns(
 
 /** @param laterMs the due time in the log, if it has not come yet. */
 export function whereabouts(
-  { window, deferral, dueTimes, messages, retries }: ChannelView,
+  { window, deferral, dueTimes, messages, retries, families }: ChannelView,
   sequence: number,
   laterMs: number | undefined,
 ): Whereabouts {
@@ -111,6 +114,9 @@ export function whereabouts(
     // A deferred message may be settled before the cursor reaches it.
     if (deferral.ahead.has(sequence) || !isWaiting(window, sequence, false))
       return { state: 'finished' }
+    const total = childCountOf(laterMs ?? 0)
+    if (total !== undefined)
+      return { state: 'deferred', attempts: 0, children: { total, ended: 0 } }
     return laterMs === undefined
       ? { state: 'waiting', attempts: 0 }
       : { state: 'deferred', attempts: 0, dueMs: laterMs }
@@ -124,6 +130,8 @@ export function whereabouts(
   if (isDead) return { state: 'dead', attempts, ...last }
   if (code !== DEFERRED && code !== IN_FLIGHT) return { state: 'waiting', attempts, ...last }
   const dueMs = Math.round(window.deadlineOf(sequence) + dueTimes.offsetMs())
+  const children = isParentTime(dueMs) ? families?.countsOf(sequence) : undefined
+  if (children !== undefined) return { state: 'deferred', attempts, children }
   if (code === DEFERRED) return { state: 'deferred', attempts, dueMs, ...last }
   const progress = messages.runs?.progressOf(sequence)
   return {

@@ -205,9 +205,10 @@ class LogSearch {
       error,
       progress,
       stopping,
+      children,
     } = whereabouts(this.#view, sequence, laterMs)
     if (state === 'finished' || state === 'dead') return undefined
     if ((wanted !== 'pending' && state !== wanted) || !this.#filter.matches(frame)) return undefined
-    return { sequence, state, attempts, dueMs, owner, error, progress, stopping }
+    return { sequence, state, attempts, dueMs, owner, error, progress, stopping, children }
   }
 }

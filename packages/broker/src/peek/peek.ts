@@ -1,6 +1,7 @@
 // Reads a channel's messages without consuming them.
 
 import {
+  type ChildCounts,
   decodeMessage,
   extensionBytesAt,
   FRAME_HEADER_BYTES,
@@ -46,6 +47,8 @@ export interface PeekedMessage {
   readonly progress_json?: string
   /** Present if it is cancelled, and its run has not ended. Only pages have it. */
   readonly stopping?: true
+  /** Present if it is deferred until its children have ended. */
+  readonly children?: ChildCounts
   /** The result in a finished record. */
   readonly result_json?: string
   /** JSON text, since parsing would round large numbers. Absent for a message without any. */
@@ -242,6 +245,7 @@ export function showMessage(
     ...(client === undefined ? {} : { client }),
     ...(listed.error === undefined ? {} : { error: listed.error }),
     ...(listed.progress === undefined ? {} : { progress_json: listed.progress }),
+    ...(listed.children && { children: listed.children }),
     ...(listed.stopping && { stopping: listed.stopping }),
     ...(hasHeaders ? { headers: whole.toString('utf8', HEADERS_AT, extension) } : {}),
     body_base64: shown.toString('base64'),

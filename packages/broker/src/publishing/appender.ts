@@ -10,13 +10,21 @@ import {
   writeMessageId,
 } from '@tsq/protocol'
 
+import { assert } from '../base/assert.ts'
 import { KEPT } from '../base/dead-letter-names.ts'
 import { type DiskReserve, FOR_DEAD_LETTERS, FOR_PUBLISH } from '../compaction/disk-reserve.ts'
 import { CANCELLATION_MARKER } from '../dedupe/directives.ts'
-import { withBatchHeader } from '../dedupe/numbered-batch.ts'
+import {
+  bodyStartIn,
+  bytesOfFirst,
+  firstMessageOf,
+  type NumberedBatch,
+} from '../dedupe/numbered-batch.ts'
 import type { TrackedPart } from '../dedupe/pending-ids.ts'
 import { HAS_HEADERS, IS_CONTINUED } from '../dedupe/tracked-publishes.ts'
+import { delayOf } from '../base/delay.ts'
 import { dueMsOf } from './due-time.ts'
+import { isFamily, membersOf } from './family.ts'
 import type { IntakeHost } from './host.ts'
 import { HEADERS_FORMAT } from '../storage/stored-state.ts'
 import type { FullFilters } from './full-filters.ts'
@@ -62,6 +70,8 @@ export abstract class Appender {
   #admitsDeferred = false
   /** The log's end when a commit last threw. Unacknowledged messages before it have failed. */
   #brokenSequence = 0
+  /** The sequence numbers of the latest family's first message, and of its parent. */
+  #family: readonly [first: number, parent: number] | undefined
 
   /** @param idPrefix the id prefix of new messages. */
   constructor(topic: IntakePart, host: IntakeHost, idPrefix: number) {
@@ -81,7 +91,9 @@ export abstract class Appender {
     const isContinued = (flags & IS_CONTINUED) !== 0
     if (this.#topic.hasMaxDepth && !isContinued)
       this.refuseIf(this.fullFilters()?.refusalOf(source, start, end, (flags & HAS_HEADERS) !== 0))
-    if (delayMs > 0 && !isContinued) this.#admitDeferred()
+    if ((flags & HAS_HEADERS) !== 0 && isFamily(source, start))
+      return this.#storeFamily(source, start, end, isContinued)
+    if (delayMs > 0 && !isContinued) this.admitDeferred()
     this.open(isContinued ? 0 : 1, this.#host.refusal)
     this.takeSpace(1, end - start, isContinued)
     const { clock } = this.#host
@@ -89,6 +101,33 @@ export abstract class Appender {
       return this.append(source, start, end, delayMs > 0 ? clock.wallMs() + delayMs : 0)
     const dueMs = delayMs > 0 ? dueMsOf(source, start, clock.wallMs(), delayMs) : 0
     return this.appendWithHeaders(source, start, end, dueMs)
+  }
+
+  /** Appends all children and then their parent, or nothing. Returns the parent's sequence number. */
+  #storeFamily(source: Buffer, start: number, end: number, isContinued: boolean): number {
+    const { log } = this.#topic
+    const first = log.endSequence
+    const nowMs = this.#host.clock.wallMs()
+    const members = membersOf(source, start, end, nowMs, (index) => this.idOf(first + index))
+    const bytes = members.reduce((sum, { message }) => sum + message.length + 1, 0)
+    if (!isContinued) this.admitDeferred()
+    this.open(isContinued ? 0 : members.length, this.#host.refusal)
+    this.takeSpace(members.length, bytes, isContinued)
+    log.admit(bytes + members.length * MESSAGE_FRAME_HEADER_BYTES)
+    for (const { message, dueMs } of members)
+      this.appendWithHeaders(message, 0, message.length, dueMs)
+    const parent = log.endSequence - 1
+    assert(parent === first + members.length - 1, 'a family has consecutive sequence numbers')
+    this.#family = [first, parent]
+    this.storedParent(parent)
+    return parent
+  }
+
+  protected abstract storedParent(sequence: number): void
+
+  /** The message that the last publish stands for, if it began at `next`. That of a family is its parent. */
+  sequenceFrom(next: number): number {
+    return this.#family?.[0] === next ? this.#family[1] : next
   }
 
   /**
@@ -152,22 +191,33 @@ export abstract class Appender {
     this.messageBytes += bodyBytes
   }
 
-  /** Like {@link appendMany}, for a numbered batch. Its messages share one timestamp, by which a restart knows them. */
-  protected appendNumbered(
-    batchId: string,
-    source: Buffer,
-    start: number,
-    count: number,
-    bodyBytes: number,
-  ): void {
+  /**
+   * Appends the first `count` messages of a numbered batch, or none. They share one timestamp, by
+   * which a restart knows them.
+   */
+  protected appendNumbered(batch: NumberedBatch, count: number): void {
+    const { source, start } = batch
     const { log, saver } = this.#topic
+    const nowMs = batch.hasDelays ? this.#host.clock.wallMs() : 0
     saver.raiseVersion(HEADERS_FORMAT)
-    const second = start + SIZE_BYTES + readUint32(source, start)
-    const body = source.subarray(start + SIZE_BYTES, second)
-    const first = withBatchHeader(batchId, count, log.endSequence, body)
-    log.appendManyAfter(first, source, second, count - 1, this.#stamp, this.idPrefix)
+    const first = firstMessageOf(batch, count, log.endSequence)
+    const firstDueMs = dueMsIn(batch, start + SIZE_BYTES, nowMs)
+    log.appendWithHeaders(first, 0, first.length, this.#stamp, this.idPrefix, firstDueMs)
+    let at = start + SIZE_BYTES + readUint32(source, start)
+    let headerBytes = bodyStartIn(batch, start + SIZE_BYTES) - start - SIZE_BYTES
+    if (batch.hasHeaders) {
+      for (let i = 1; i < count; i++) {
+        const message = at + SIZE_BYTES
+        at = message + readUint32(source, at)
+        const dueMs = dueMsIn(batch, message, nowMs)
+        log.continuation.appendWithHeaders(source, message, at, this.#stamp, this.idPrefix, dueMs)
+        headerBytes += bodyStartIn(batch, message) - message
+      }
+    } else {
+      log.continuation.appendMany(source, at, count - 1, this.#stamp, this.idPrefix)
+    }
     this.messageCount += count
-    this.messageBytes += bodyBytes
+    this.messageBytes += bytesOfFirst(batch, count) - headerBytes
   }
 
   /**
@@ -248,7 +298,7 @@ export abstract class Appender {
     throw new TopicFull(reason)
   }
 
-  #admitDeferred(): void {
+  protected admitDeferred(): void {
     if (this.#admitsDeferred) return
     try {
       this.#host.memoryLimits.checkDeferred(this.#topic)
@@ -331,4 +381,10 @@ export abstract class Appender {
  */
 export function frozenFailure(): PublishFailure {
   return new PublishFailure('maintenance', 'the topic is moving into its partitions; retry')
+}
+
+/** When the message at `start` in a batch is due; 0 if it has no delay. */
+function dueMsIn({ source, hasDelays }: NumberedBatch, start: number, nowMs: number): number {
+  const delayMs = hasDelays ? delayOf(source, start) : 0
+  return delayMs > 0 ? dueMsOf(source, start, nowMs, delayMs) : 0
 }

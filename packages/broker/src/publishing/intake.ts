@@ -13,7 +13,7 @@ import { FOR_PUBLISH, FOR_RETURN } from '../compaction/disk-reserve.ts'
 import type { CallKey } from '../dedupe/call-keys.ts'
 import { encodeCancellation, isSet, type RecordKind, REUSE } from '../dedupe/directives.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
-import { bodyBytesOf, forEachNumbered } from '../dedupe/numbered-batch.ts'
+import { forEachNumbered, type NumberedBatch } from '../dedupe/numbered-batch.ts'
 import { PendingIds } from '../dedupe/pending-ids.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import { RefusedOriginals } from '../dedupe/refused-originals.ts'
@@ -427,18 +427,28 @@ export class Intake extends Appender {
    * Appends the record of a change to an earlier message.
    *
    * @param call the key in the record's headers, which {@link findCall} finds from now on.
+   * @param isPublish whether the record brings new data. It is then refused like a publish, except by `max_depth`.
    * @returns the record's sequence number, or undefined if this log keeps no records.
    * @throws {PublishFailure}
    */
-  appendRecord(record: Buffer, call: CallKey | undefined): number | undefined {
-    if (this.#topic.isEphemeral || !this.#topic.traits.appliesTopicSettings) return undefined
-    this.open(0, this.#host.ownRefusal)
-    this.takeSpace(1, record.length, false, FOR_RETURN)
+  appendRecord(record: Buffer, call: CallKey | undefined, isPublish = false): number | undefined {
+    const { isEphemeral, traits, level } = this.#topic
+    if (isEphemeral || !traits.appliesTopicSettings) return undefined
+    this.open(0, isPublish ? (this.#host.refusal ?? level.refusal) : this.#host.ownRefusal)
+    this.takeSpace(1, record.length, false, isPublish ? FOR_PUBLISH : FOR_RETURN)
     const sequence = this.appendCancellation(record, 0, record.length)
     this.#uncommittedRecords += 1
     this.#topic.removals.omit(sequence)
     if (call !== undefined) this.#duplicates?.storedCall(call, sequence)
     return sequence
+  }
+
+  /** Publishes a schedule's job, in PUB_EXT format. No run is repeated, so it is no fault if the job has no id. */
+  publishRun(job: Buffer): void {
+    const duplicates = this.#duplicates
+    const missingCount = duplicates?.missingCount ?? 0
+    this.publishWithHeaders(job, 0, job.length, 0)
+    if (duplicates !== undefined) duplicates.missingCount = missingCount
   }
 
   /** The record that a call has written within `dedupe_for`, or 0. */
@@ -491,7 +501,12 @@ export class Intake extends Appender {
       ? this.appendWithHeaders(message, 0, message.length, dueMs)
       : this.append(message, 0, message.length, dueMs)
     this.#remember(sequence, message, hasHeaders)
+    if (hasHeaders) this.tracked?.pending.returned(sequence, message, dueMs)
     return sequence
+  }
+
+  protected storedParent(sequence: number): void {
+    this.tracked?.pending.families.addParent(sequence)
   }
 
   /**
@@ -582,41 +597,34 @@ export class Intake extends Appender {
   }
 
   /**
-   * Like {@link publishMany}, for a batch whose messages have the ids that follow from `batchId`.
+   * Like {@link publishMany}, for a batch whose messages have the ids that follow from its own.
    * The caller has checked the batch against {@link fullFilters}.
    *
    * @throws {PublishFailure}
    */
-  publishNumbered(
-    batchId: string,
-    source: Buffer,
-    start: number,
-    count: number,
-    bodyBytes: number,
-  ): number {
+  publishNumbered(batch: NumberedBatch): number {
     this.#noteHeaders()
+    const { count } = batch
     const { log } = this.#topic
     const next = log.endSequence
     let stored = 0
-    if (this.#duplicates?.admitsBatch(batchId, source, start) !== false) {
+    if (batch.hasDelays) this.admitDeferred()
+    if (this.#duplicates?.admitsBatch(batch) !== false) {
       this.open(count, this.#host.refusal)
-      this.takeSpace(count, bodyBytes + NUMBERED_HEADER_BYTES, false)
-      const append = (some: number): void => {
-        const bytes = some === count ? bodyBytes : bodyBytesOf(source, start, some)
-        this.appendNumbered(batchId, source, start, some, bytes)
-      }
+      this.takeSpace(count, batch.bytes + NUMBERED_HEADER_BYTES, false)
+      const append = (some: number): void => this.appendNumbered(batch, some)
       if (this.#duplicates === undefined) append(count)
-      stored = this.#duplicates?.storeBatch(source, start, count, next, append) ?? count
+      stored = this.#duplicates?.storeBatch(batch, next, append) ?? count
       if (stored === count) return next
     }
     // The publisher may take a refused batch to another node, so it must not be refused halfway.
     this.tracked?.checkRoom(count)
     let lowest = next
-    const publish = (message: Buffer, end: number): void => {
+    const publish = (message: Buffer, end: number, delayMs: number): void => {
       const hasBegun = log.endSequence > next
-      lowest = Math.min(lowest, this.publishWithHeaders(message, 0, end, 0, hasBegun))
+      lowest = Math.min(lowest, this.publishWithHeaders(message, 0, end, delayMs, hasBegun))
     }
-    forEachNumbered(batchId, source, start, count, publish, stored)
+    forEachNumbered(batch, publish, stored)
     return lowest
   }
 

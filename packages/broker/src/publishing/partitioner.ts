@@ -1,8 +1,13 @@
 // Hot: runs for every message of a partitioned topic.
 
+import { readIdIndex, writeIdIndex } from '@tsq/protocol'
+
 import { murmurHash } from '../base/murmur-hash.ts'
 import type { JsonValue } from '../json/json-value.ts'
 import { ValueFinder } from '../json/value-finder.ts'
+
+/** The id of a numbered batch's first message, with its quotes. */
+const batchId = new Uint8Array(38)
 
 const NUMBER = 1
 const NUMBER_IN_STRING = 2
@@ -11,7 +16,8 @@ const BOTH_FORMS = NUMBER | NUMBER_IN_STRING
 /**
  * Chooses a message's partition from the MurmurHash3 (x86, 128 bits, seed 0) of its order key, or
  * else of its deduplication id. The partition is the first 32 bits of the hash, modulo the number
- * of partitions. Stored data depends on this rule, so it must never change.
+ * of partitions. The ids of a numbered batch count as its first, so that the batch stays
+ * together. Stored data depends on this rule, so it must never change.
  */
 export class Partitioner {
   /** Called once, if it hashes both numbers and strings that spell numbers. */
@@ -44,7 +50,13 @@ export class Partitioner {
 
   /** The partition of a key or an id in canonical form. */
   partitionOfValue(bytes: Uint8Array, start: number, end: number): number {
-    murmurHash(bytes, start, end, 0, this.#hash)
+    if (readIdIndex(bytes, start + 1, end - 1) > 0) {
+      for (let i = 0; i < batchId.length; i++) batchId[i] = bytes[start + i]!
+      writeIdIndex(batchId, 1, 0)
+      murmurHash(batchId, 0, batchId.length, 0, this.#hash)
+    } else {
+      murmurHash(bytes, start, end, 0, this.#hash)
+    }
     return this.#hash[0]! % this.#count
   }
 

@@ -26,7 +26,7 @@ export interface Publisher {
     | 'outcomeOf'
     | 'awaitAck'
   > &
-    Partial<Pick<Intake, 'tracked' | 'fullFilters' | 'refuseIf'>>
+    Partial<Pick<Intake, 'tracked' | 'fullFilters' | 'refuseIf' | 'sequenceFrom'>>
   /**
    * Identifies how this publisher's messages were assigned to partitions. Nodes that report the
    * same tag would have stored each of them in the same partition. Absent if that is not certain.
@@ -48,7 +48,8 @@ export function storedSequenceOf(
   { endSequence, intake }: Pick<Publisher, 'endSequence' | 'intake'>,
   next: number,
 ): number | undefined {
-  return endSequence > next ? next : intake.tracked?.firstAttempt || undefined
+  if (endSequence > next) return intake.sequenceFrom?.(next) ?? next
+  return intake.tracked?.firstAttempt || undefined
 }
 
 export interface Receipt {

@@ -105,7 +105,7 @@ export function adviceOnValue(name: string, allowed: string, raw: unknown): stri
     if (name === 'ttl') return ' (for no expiry, unset it)'
   }
   const isField = /^[a-z_][\w.]*$/i.test(text) && !/^(?:true|yes|on|none)$/i.test(text)
-  return isField && allowed.endsWith('json:/path')
+  return isField && allowed.includes('json:/path,')
     ? ` (for a field of the body, write json:/${text.replaceAll('.', '/')})`
     : ''
 }

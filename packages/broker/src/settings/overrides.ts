@@ -6,7 +6,7 @@ import { adviceOnName, adviceOnValue, warningOnFalse } from './advice.ts'
 import { DECLARED, declaredRow } from './declared.ts'
 import {
   hasAmbiguousPoint,
-  pointerHint,
+  fieldsHint,
   type Setting,
   type SettingLimits,
   type RawValue,
@@ -33,6 +33,9 @@ function byName(table: Readonly<Record<string, Setting<unknown>>>): Map<string, 
   return new Map(Object.values(table).map((row) => [row.name, row]))
 }
 
+/** Finding a hint is slow, and so many unknown names are not typos. */
+const MAX_HINTS = 20
+
 /** Reports all invalid settings at once. */
 export class SettingsError extends Error {
   override readonly name = 'SettingsError'
@@ -49,7 +52,8 @@ export class SettingsError extends Error {
 
   /** Lists the problems, with what to write for another tool's name, or what `nearest` suggests for a misspelled one. */
   explain(nearest: (name: string, candidates: string[]) => string | undefined): string[] {
-    const hints = this.unknown.map((name) => {
+    const hints = this.unknown.map((name, i) => {
+      if (i >= MAX_HINTS) return `${name}: unknown`
       const advice = adviceOnName(name)
       if (advice !== undefined) return `${name}: unknown, ${advice}`
       const likely = nearest(name, [...allRows.keys()])
@@ -129,7 +133,7 @@ function problemOf(row: Setting<unknown>, raw: unknown): string {
 /** Names the likely cause of an invalid value. */
 function hintFor(row: Setting<unknown>, raw: unknown): string {
   if (typeof raw !== 'string') return ''
-  const hint = (row.allowed.includes('json:') && pointerHint(raw)) || typographyHint(raw)
+  const hint = (row.allowed.includes('json:') && fieldsHint(raw)) || typographyHint(raw)
   if (hint !== '') return hint
   if (/\d[.,' ]\d{3}(?!\d)/.test(raw)) return ' (omit thousands separators)'
   if (row === channelTable.rate && /\/|per/.test(raw))

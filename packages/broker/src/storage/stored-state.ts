@@ -18,6 +18,12 @@ export const PLAIN_FORMAT = 1
  */
 export const HEADERS_FORMAT = 2
 
+/**
+ * The format of a topic whose log may have the records of schedules. A reader that does not know them
+ * must refuse it, or it would delete them.
+ */
+export const SCHEDULES_FORMAT = 3
+
 /** The persistent state of a topic, apart from its messages. */
 export interface TopicState {
   /** The topic's format version, which never decreases. */
@@ -66,10 +72,14 @@ export interface TopicState {
   readonly keptForMs?: number | undefined
   /** For finished records: some were given up until this time, in Unix ms. */
   readonly missingUntilMs?: number | undefined
+  /** For dead letters: about when a parent or a child has last died, in Unix ms. */
+  readonly familyDiedMs?: number | undefined
   /** Set in a log and in its copy, while only the catalog can tell which of them continues. */
   readonly conversion?: ConversionMark | undefined
   /** How often all messages have moved into a shard. Each time, the log has taken another id prefix. */
   readonly timesMoved?: number | undefined
+  /** The schedules that are stored below this sequence number have gone to the node that adopted the log. */
+  readonly schedulesFrom?: number | undefined
   /** See `PartLevel`. */
   readonly hasEvents?: boolean | undefined
   readonly isRaised?: boolean | undefined
@@ -134,7 +144,7 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
   const known = content && (decodeChecked(content) as Partial<NamedState> | null | undefined)
   const { version, name, epoch, isPaused, releasedSequence, holes, idPrefixes, channels } =
     known ?? {}
-  refuseNewer(`topic ${name}`, version, HEADERS_FORMAT)
+  refuseNewer(`topic ${name}`, version, SCHEDULES_FORMAT)
   // The first release wrote no checksum, so an edit may show only in the values.
   if (!isCount(epoch) || !isCount(releasedSequence)) return undefined
   if (!isListOf(holes, isRange) || !isListOf(idPrefixes, isCount)) return undefined
@@ -159,9 +169,11 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(isStoredRemovals(known?.removals) ? { removals: known.removals } : {}),
     ...(known?.outdated && isListOf(known.outdated, isRange) ? { outdated: known.outdated } : {}),
     ...(isCount(known?.keptForMs) ? { keptForMs: known.keptForMs } : {}),
+    ...(isCount(known?.familyDiedMs) ? { familyDiedMs: known.familyDiedMs } : {}),
     ...(isCount(known?.missingUntilMs) ? { missingUntilMs: known.missingUntilMs } : {}),
     ...(isConversionMark(known?.conversion) ? { conversion: known.conversion } : {}),
     ...(isCount(known?.timesMoved) ? { timesMoved: known.timesMoved } : {}),
+    ...(isCount(known?.schedulesFrom) ? { schedulesFrom: known.schedulesFrom } : {}),
     ...(known?.hasEvents === true ? { hasEvents: true } : {}),
     ...(known?.isRaised === true ? { isRaised: true } : {}),
   }

@@ -148,8 +148,6 @@ export class TopicFolder {
     const isOwnFolder = (): boolean => this.#files.identify?.(this.path) === identity
     const probeFolder = (): void => files.probe(this.path)
     const syncFolderName = (): void => this.#syncName()
-    // In Node 20, adding properties after a spread gives each object a hidden class of its own. Every
-    // commit reads this context, so with many topics each of those reads would miss V8's caches.
     const files: TopicFiles = new TopicFiles({
       isOwnFolder,
       probeFolder,

@@ -10,6 +10,7 @@ import { UnsettledMessages } from '../checkpoint/unsettled.ts'
 import { Holes } from '../log/holes.ts'
 import { describeNote, recoverSegments } from '../log/disk/recovery.ts'
 import { doAll } from '../base/steps.ts'
+import { SCHEDULES_FORMAT } from '../storage/stored-state.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'
 import type { PartHost } from './part-host.ts'
 
@@ -108,6 +109,13 @@ export class ClosedTopic {
     }
     doAll(this.folder.writeChannelInSteps(name, encodeCheckpoint(after), true))
     this.#checkpoints!.set(name, after)
+  }
+
+  /** Gives up the schedules that are stored below `end`, because another node has them now. */
+  dropSchedules(end: number): void {
+    const { state } = this.folder
+    if (state.version >= SCHEDULES_FORMAT && end > (state.schedulesFrom ?? 0))
+      this.folder.writeState({ ...state, schedulesFrom: end })
   }
 
   /** Settles the messages below `end` that the topic keeps for its first channel. */

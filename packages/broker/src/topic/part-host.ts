@@ -1,4 +1,4 @@
-import type { TopicName } from '@tsq/protocol'
+import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { IntakeHost } from '../publishing/host.ts'
 import type { Alarms } from '../time/alarms.ts'
@@ -23,6 +23,12 @@ export interface RecordTopic {
   commit(): void
 }
 
+export interface RecordSource {
+  readonly name: TopicName
+  readonly parts: readonly { readonly intake: Intake }[]
+  readonly channels: ReadonlyMap<ChannelName, unknown>
+}
+
 /**
  * What the topic parts in one data path share: the broker's own, those adopted from one node, or
  * those of a shard.
@@ -31,6 +37,8 @@ export interface PartHost extends IntakeHost, KeptLogs {
   readonly alarms: Alarms
   readonly checkpointer: Checkpointer
   readonly compactor: Compactor
+  /** Tells nsqd that a log of this topic has `schedules` to run. */
+  schedulesOpened(name: TopicName): void
   readonly channelLimits: ChannelLimits
   /** Topic settings from the configuration file. */
   readonly topicRules: TopicRules
@@ -54,5 +62,7 @@ export interface PartHost extends IntakeHost, KeptLogs {
   deadTopic(name: TopicName, idPrefix: number): DeadLetterTopic
   /** Like {@link deadTopic}, for finished records. Undefined while the host is opening its logs. */
   recordTopic(name: TopicName, idPrefix: number): RecordTopic | undefined
+  /** The topic whose finished records go to the topic of this name. */
+  sourceOfRecords(name: TopicName): RecordSource | undefined
   readonly logger: Logger
 }

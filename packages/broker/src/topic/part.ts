@@ -41,11 +41,17 @@ import { KeptLog } from '../kept/kept-log.ts'
 import type { ReusedIds } from '../kept/reused-ids.ts'
 import type { RecordLog } from '../channel/finished/recorder.ts'
 import { frozenFailure } from '../publishing/appender.ts'
-import type { ConversionMark } from '../storage/stored-state.ts'
+import { LogSchedules } from '../schedules/log-schedules.ts'
+import { type ConversionMark, SCHEDULES_FORMAT } from '../storage/stored-state.ts'
 import { AppliedSettings } from './part/applied-settings.ts'
 import { cancelStopped } from './part/cancellation.ts'
 import { PartChannels, type PartOwner } from './part/channels.ts'
-import { flushRecords, recordLogOf } from './part/finished-records.ts'
+import {
+  flushRecords,
+  recordLogOf,
+  recordsNeededFromMs,
+  recordsWantedFromMs,
+} from './part/finished-records.ts'
 import { checkConversion, emptyFrozen, freeze, thaw } from './part/freezing.ts'
 import { LevelChanges } from './part/level-changes.ts'
 import { statsOf } from './part/stats.ts'
@@ -103,6 +109,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    * give ids.
    */
   reusedIds: ReusedIds | undefined
+  /** The schedules that are stored in this log. Undefined unless it has ever had one. */
+  schedules: LogSchedules | undefined
   isExiting = false
   /** Whether `max_depth` is set for the topic or a channel. */
   hasMaxDepth = false
@@ -180,6 +188,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
       if (!this.isExiting) this.deleteUnneeded()
     })
     this.saver = new TopicSaver(this, opened?.folder, context)
+    if (folder !== undefined && (folder.state.version >= SCHEDULES_FORMAT || folder.isStateLost))
+      this.schedules = new LogSchedules(this, host.clock, false)
     this.lastRetention = this.traits.recordsRetention ? folder?.state.retention : undefined
     const warning = keepLostRetention(name, this.settings, this.lastRetention)
     if (warning !== undefined) this.logger.warn(warning)
@@ -196,7 +206,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const logContext = isRecordTopic(name) ? withoutSyncedAcks(context) : context
     this.log = new TopicLog(folder?.path, logContext, events, this.replica)
     this.#levels.apply()
-    if (folder !== undefined && isKeptTopic(name)) this.kept = new KeptLog(this, host, folder.state)
+    if (folder !== undefined && isKeptTopic(name))
+      this.kept = new KeptLog(this, host, folder.state, () => recordsNeededFromMs(this, host))
     this.fanout = new Fanout(this, host.channelLimits)
     this.retention = new Retention(this.log, host, () => this.#expire())
     this.retention.isBacklog = this.cleaner.isBacklog
@@ -211,13 +222,43 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     if (folder === undefined) return
     checkConversion(this)
     this.retention.warnOfEarlyDeletion(this.logger)
-    if (!this.traits.restoresIdsInSlices) doAll(this.restoreIds())
+    if (!this.traits.restoresIdsInSlices) {
+      doAll(this.restoreIds())
+      doAll(this.restoreSchedules(folder))
+    }
     host.compactor.add(this, context)
   }
 
   /** Rebuilds the deduplication window from the log. */
   restoreIds(): Steps<void> {
     return this.intake.restoreIds(this.settings.forTopic())
+  }
+
+  /** Reads the log's schedules, if it may have any. @throws file system errors. */
+  *restoreSchedules({ state }: TopicFolder): Steps<void> {
+    const { schedules } = this
+    if (schedules === undefined) return
+    yield* schedules.restore(state.schedulesFrom ?? 0)
+    if (schedules.kept.keeps(0, Infinity)) {
+      // A rebuilt `topic.json` does not say that the log has schedules.
+      this.saver.raiseVersion(SCHEDULES_FORMAT)
+    } else {
+      this.#dropSchedules()
+    }
+  }
+
+  /** The log's schedules, for a caller that is about to add one. */
+  openSchedules(): LogSchedules {
+    if (this.schedules !== undefined) return this.schedules
+    this.schedules = new LogSchedules(this, this.#host.clock, true)
+    this.#host.schedulesOpened(this.name)
+    return this.schedules
+  }
+
+  #dropSchedules(): void {
+    const { schedules } = this
+    this.schedules = undefined
+    schedules?.stop()
   }
 
   get releasedSequence(): number {
@@ -263,6 +304,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const deferred: [number, number][] = []
     log.forEachPendingDeferred((sequence, dueMs) => deferred.push([sequence, dueMs]))
     this.intake.commit()
+    this.schedules?.committed()
     if (!this.retention.keepsIds) this.#applied.followIds()
     this.recorded.flush()
     this.fanout.committed(log.countBetween(before, log.committedSequence), deferred)
@@ -499,7 +541,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#applied.followIds()
     this.kept?.sweep()
     this.fanout.releaseExpired(this.#host.clock)
-    for (const channel of this.channels.values()) channel.usage.passExpired()
+    const keptFromMs = recordsWantedFromMs(this, this.#host)
+    for (const channel of this.channels.values()) channel.usage.passExpired(keptFromMs)
     this.deleteUnneeded()
   }
 
@@ -543,6 +586,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    * crash all these steps are repeated.
    */
   discardMoved(): void {
+    this.#dropSchedules()
     emptyFrozen(this)
     this.timesMoved += 1
     this.#idPrefix = ownIdPrefix(this.#host.nodeId, this.epoch, this.timesMoved)
@@ -563,6 +607,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#host.compactor.remove(this)
     this.retention.stop()
     this.removals.stop()
+    this.schedules?.stop()
     this.#files?.revoke()
     this.moves.stop()
     this.saver.releaseWaiters()
@@ -592,6 +637,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#host.compactor.remove(this)
     this.retention.stop()
     this.removals.stop()
+    this.schedules?.stop()
     await this.log.close()
     this.saver.isPersisted = this.log.failure === undefined
     this.saver.saveAll()

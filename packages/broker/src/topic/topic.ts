@@ -223,6 +223,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     part.followSettings(this.own)
     part.setPaused(this.isPaused)
     if (!wasSuspended) this.resumeFanout()
+    if (part.schedules !== undefined) this.#host.schedulesOpened(this.name)
   }
 
   removePart(part: TopicPart): void {

@@ -11,8 +11,8 @@ const NS_PER_MS = 1e6
 const durationMs = fc.double({ min: 0.002, max: 1e9, noNaN: true })
 
 describe('a histogram', () => {
-  it('reports any quantile to within one percent', () => {
-    fc.assert(
+  it('reports any quantile to within one percent', async () => {
+    await fc.assert(
       fc.property(
         fc.array(durationMs, { minLength: 1, maxLength: 200 }),
         fc.double({ min: 0.001, max: 1, noNaN: true }),

@@ -8,7 +8,7 @@ import { DeadlineQueue, LargeTimeHeap, NumberQueue, TimeHeap } from '../../src/c
 /** More than a queue keeps memory for. */
 const MANY = 3_000
 
-test('NumberQueue is first in, first out', () => {
+test('NumberQueue is first in, first out', async () => {
   const steps = fc.array(
     fc.oneof(
       { weight: 5, arbitrary: fc.record({ push: fc.nat({ max: MANY }) }) },
@@ -17,7 +17,7 @@ test('NumberQueue is first in, first out', () => {
     ),
     { maxLength: 30 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       const queue = new NumberQueue()
       let model: number[] = []
@@ -42,9 +42,9 @@ test('NumberQueue is first in, first out', () => {
   )
 })
 
-test('TimeHeap pops the earliest entry first', () => {
+test('TimeHeap pops the earliest entry first', async () => {
   const times = fc.array(fc.nat({ max: 500 }), { maxLength: MANY, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(times, fc.nat(10), (all, popEvery) => {
       const heap = new TimeHeap()
       const model = new Map<number, number>()
@@ -96,7 +96,7 @@ test('TimeHeap keeps duplicate sequence numbers', () => {
   assert.deepEqual([heap.peekTime(), heap.pop()], [30, 7])
 })
 
-test('deadlines come due in order, never early and at most 10 ms late', () => {
+test('deadlines come due in order, never early and at most 10 ms late', async () => {
   const deliveries = fc.array(
     fc.record({
       later: fc.nat({ max: 15 }),
@@ -105,7 +105,7 @@ test('deadlines come due in order, never early and at most 10 ms late', () => {
     }),
     { maxLength: 200, size: 'max' },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(deliveries, fc.nat(5), (all, shiftEvery) => {
       const queue = new DeadlineQueue()
       const deadlines = new Map<number, number>()

@@ -82,8 +82,8 @@ const EXAMPLE: ChannelCheckpoint = {
   unsettled: columns([3, 0, 1], [4, 0, 1], [5, 1_767_225_600_000, 0], [9, 0, 4], [2 ** 41, 0, 1]),
 }
 
-test('a checkpoint is read back as it was written', () => {
-  fc.assert(
+test('a checkpoint is read back as it was written', async () => {
+  await fc.assert(
     fc.property(checkpoints, (checkpoint) => {
       assert.deepEqual(rows(decodeCheckpoint(encoded(checkpoint))), rows(checkpoint))
     }),
@@ -121,11 +121,11 @@ test('a checkpoint with any bit of any byte changed is refused', () => {
   }
 })
 
-test('other data is not accepted as a checkpoint', () => {
+test('other data is not accepted as a checkpoint', async () => {
   assert.equal(decodeCheckpoint(Buffer.alloc(0)), undefined)
   assert.equal(decodeCheckpoint(Buffer.alloc(4_096)), undefined)
   assert.equal(decodeCheckpoint(Buffer.from('{"version":1}')), undefined)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 48, maxLength: 100 }), (bytes) => {
       const content = Buffer.from(bytes)
       content.write('TSQC0001', 'latin1')

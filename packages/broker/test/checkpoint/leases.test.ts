@@ -45,8 +45,8 @@ const leases = fc.record(
   { ...plain, requiredKeys: ['logEnd', 'isExact', 'holders'] },
 )
 
-test("a checkpoint's holders, interruptions and stops are read as they were written", () => {
-  fc.assert(
+test("a checkpoint's holders, interruptions and stops are read as they were written", async () => {
+  await fc.assert(
     fc.property(leases, (saved) => assert.deepEqual(decodeLeases(encodeLeases(saved)), saved)),
   )
 })

@@ -18,9 +18,9 @@ const changes: fc.Arbitrary<Change> = fc.oneof(
   fc.record({ kind: fc.constantFrom('returned', 'dropped'), messageId: ids, letterId: ids }, plain),
 )
 
-test('a change record is read as it was written, and has the token of its call', () => {
+test('a change record is read as it was written, and has the token of its call', async () => {
   const tokens = fc.option(fc.string({ minLength: 1 }), { nil: undefined })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 2 ** 40 }),
       changes,

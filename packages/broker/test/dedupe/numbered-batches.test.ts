@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 
-import { batchIdOf, numberedIdOf } from '@tsq/protocol'
+import { batchIdOf, numberedIdOf, withHeaders } from '@tsq/protocol'
 import { Random, SEED, sized } from '@tsq/testing'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
-import { StoredBatch, withBatchHeader } from '../../src/dedupe/numbered-batch.ts'
+import { StoredBatch } from '../../src/dedupe/numbered-batch.ts'
 import { PublishFailure } from '../../src/log/outcomes.ts'
 import { inputOutput } from '../support/faulty-files.ts'
 import { drain, faultyBroker, type ManualBroker } from '../support/manual-broker.ts'
@@ -22,16 +22,29 @@ const stored = (broker: ManualBroker): string[] => drain(broker, 't', 'c').map((
 const logOf = ({ files }: MemoryBroker): string =>
   files.allFiles().find((file) => file.endsWith('.log'))!
 
-function send(broker: ManualBroker, batch: number, count: number, bodies = all(batch, count)) {
+const headed = (headers: object, body: string): Buffer =>
+  withHeaders(Buffer.from(JSON.stringify(headers)), Buffer.from(body))
+
+function send(
+  broker: ManualBroker,
+  batch: number,
+  count: number,
+  bodies = all(batch, count),
+  headersOf?: (index: number) => object,
+) {
   const topic = broker.topic('t')
-  const source = Buffer.concat(bodies.map(sized))
-  const from = topic.intake.publishNumbered(
-    idOf(batch),
-    source,
-    0,
-    count,
-    source.length - 4 * count,
+  const source = Buffer.concat(
+    bodies.map((body, i) => sized(headersOf ? headed(headersOf(i), body) : body)),
   )
+  const from = topic.intake.publishNumbered({
+    id: idOf(batch),
+    source,
+    start: 0,
+    count,
+    bytes: source.length - 4 * count,
+    hasHeaders: headersOf !== undefined,
+    hasDelays: headersOf !== undefined && source.includes('##defer'),
+  })
   return { bodies, from, end: topic.endSequence }
 }
 
@@ -75,6 +88,25 @@ testEach(
   },
 )
 
+for (const settings of [...WITHOUT_IDS, { dedupe_by: 'json:/absent' }, TRACKED]) {
+  test(`a batch keeps its headers and delays, and is stored once, with ${JSON.stringify(settings)}`, () => {
+    const broker = brokerWith(settings)
+    // The second has a header that a consumer has passed on.
+    const headers = [{ '##defer': '9000' }, { '##batch': `${idOf(2)} 2 2` }, { '##defer': '5000' }]
+    const sent = headers.map((one, i) => ({ ...one, name: `é${i}` }))
+    send(broker, 1, 3, all(1, 3), (i) => sent[i]!)
+    broker.run()
+    assert.equal(broker.t.intake.messageBytes, all(1, 3).join('').length)
+    const log = broker.files.readWhole(logOf(broker))!.toString()
+    for (const [i, one] of sent.entries())
+      assert.ok(log.includes(JSON.stringify(one).slice(1) + bodyOf(1, i)))
+    for (const next of [broker.afterKill(), broker]) {
+      assert.deepEqual(resendAll(next, 1, 3), [false, false, false])
+      assert.deepEqual(stored(next), [bodyOf(1, 1), bodyOf(1, 2), bodyOf(1, 0)])
+    }
+  })
+}
+
 testEach('a batch that arrives after the resend of some messages adds the others', (settings) => {
   for (const early of [[0], [2], [0, 1, 2]]) {
     const broker = brokerWith(settings)
@@ -116,7 +148,7 @@ const frameAt = (low: number): Buffer => {
 }
 
 test('a message of another time does not belong to a batch that has room for it', () => {
-  const first = Buffer.concat([frameAt(7), withBatchHeader(idOf(1), 3, 5, Buffer.alloc(0))])
+  const first = Buffer.concat([frameAt(7), headed({ '##batch': `${idOf(1)} 3 5` }, '')])
   const batch = StoredBatch.at(5, first, 0, 18, first.length)!
   assert.deepEqual([batch.has(6, frameAt(7), 0), batch.has(6, frameAt(8), 0)], [true, false])
 })
@@ -215,7 +247,7 @@ test('a batch with ids in its bodies is recognized after dedupe_by has changed',
 
 testEach('a batch that the log has refused leaves no id behind', (settings) => {
   const broker = brokerWith(settings)
-  const refusal = mock.method(broker.t.own.log, 'appendManyAfter', () => {
+  const refusal = mock.method(broker.t.own.log, 'appendWithHeaders', () => {
     throw new PublishFailure('other', 'the disk is failing')
   })
   assert.throws(() => send(broker, 1, 3), /failing/)
@@ -243,7 +275,9 @@ testEach('any order of batches, resends and kills stores each message once', (se
       const batch = random.below(counts.length)
       const index = random.below(counts[batch]!)
       if (random.chance(0.4) && unsent.delete(batch)) {
-        for (const body of send(broker, batch, counts[batch]!).bodies) expected.add(body)
+        const headersOf = random.chance(0.5) ? (i: number) => ({ i }) : undefined
+        const { bodies } = send(broker, batch, counts[batch]!, undefined, headersOf)
+        for (const body of bodies) expected.add(body)
       } else if (random.chance(0.3)) {
         resend(broker, batch, index)
         expected.add(bodyOf(batch, index))

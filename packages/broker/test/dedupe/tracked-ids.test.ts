@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { ManualClock } from '../../src/in-memory/manual-clock.ts'
+import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
 import { IdTable } from '../../src/dedupe/id-table.ts'
 import { adopt, otherNode } from '../support/adoption.ts'
 import { inputOutput } from '../support/faulty-files.ts'
@@ -84,6 +86,28 @@ for (const directive of ['##cancel', '##replace']) {
     // The compaction of a replica stream leaves out dropped messages, as the loss of this segment does.
     broker.files.remove(broker.files.allFiles().filter((file) => file.endsWith('.log'))[1]!)
     assert.equal(add(broker.afterKill(), 'a', 'new'), true)
+  })
+
+  test(`an id stays taken if a power cut has lost a paused topic's ${directive}`, () => {
+    const options = { topics: [{ match: 't', ...TRACKED, dedupe_for: '1h' }] }
+    const broker = new MemoryBroker(options)
+    broker.channel('t', 'c')
+    const consumer = broker.consume()
+    add(broker, 'a', 'first')
+    broker.run()
+    consumer.finishAll()
+    broker.t.setPaused(true)
+    broker.pass(10_000)
+    const end = broker.t.endSequence
+    broker.files.writeBack(() => true)
+    add(broker, 'a', 'second', 0, { [directive]: '1' })
+    broker.turn.run()
+    broker.t.own.saver.saveStateNow()
+    broker.files.writeBack((file) => file.endsWith('topic.json'))
+    const left = broker.files.afterPowerCut(HARSHEST_CUT)
+    const after = new MemoryBroker(options, left, new ManualClock(broker.clock.wallMs()))
+    assert.equal(after.t.own.log.countBetween(end, after.t.endSequence), 0)
+    assert.equal(add(after, 'a', 'first'), false)
   })
 }
 

@@ -45,8 +45,8 @@ const results = fc.option(
   { nil: undefined },
 )
 
-test('a record gives back exactly its body and its result, and a rerun only the body', () => {
-  fc.assert(
+test('a record gives back exactly its body and its result, and a rerun only the body', async () => {
+  await fc.assert(
     fc.property(bodies, fc.option(headerSets), results, (body, headers, result) => {
       const message = headers === null ? frameOf(body, false) : messageOf(headers, body)
       const details = { epoch: 1, attempts: 1, startedMs: 0, by: 'w', result }
@@ -64,8 +64,25 @@ test('a record gives back exactly its body and its result, and a rerun only the 
   )
 })
 
-test('no size in a header makes the split of a record lose or add a byte', () => {
-  fc.assert(
+const keptOf = (error: string) => {
+  const details = { epoch: 1, attempts: 1, startedMs: 0, by: 'w', error, result: { error } }
+  const record = encodeRecord(messageOf({}, Buffer.from('m')), {
+    ending: 'completed',
+    ...details,
+  })
+  const { headers } = partsOf(record)
+  assert.equal(headers['##finished_result_error'], headers['##finished_error'])
+  return headers['##finished_error']
+}
+
+test('a record keeps 500 characters of an error', () => {
+  const longest = 'ü'.repeat(500)
+  assert.deepEqual([keptOf(longest), keptOf(`${longest}x`)], [longest, longest])
+  assert.equal(keptOf(`${'x'.repeat(499)}😀`), 'x'.repeat(499))
+})
+
+test('no size in a header makes the split of a record lose or add a byte', async () => {
+  await fc.assert(
     fc.property(fc.stringMatching(/^[a-z]{1,30}$/), sizes, (text, size) => {
       const record = messageOf({ '##finished_result': size }, Buffer.from(text))
       const { frame, resultJson = '' } = splitRecord(record)

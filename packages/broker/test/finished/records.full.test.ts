@@ -7,6 +7,7 @@ import { recordTopicName } from '../../src/base/dead-letter-names.ts'
 import { coverageOf } from '../../src/finished/records.ts'
 import { resolvePublishId } from '../../src/peek/publish-id.ts'
 import { keepFinished } from '../../src/settings/values/keep-finished.ts'
+import { addFamily } from '../families/support.ts'
 import { FiniteDisk } from '../full-disk/finite-disk.ts'
 import { ManualBroker } from '../support/manual-broker.ts'
 import { withSettings } from '../support/memory-broker.ts'
@@ -152,6 +153,23 @@ test('a full disk gives up the oldest records before history or publishes, and s
     names.map((_, i) => 399 - i),
   )
   assert.match(broker.notes.join(), /the disk is full, so the records .* are deleted early/)
+})
+
+test('a full disk spares the records that a waiting parent needs', () => {
+  const options = { topics: [{ match: 't', ...ON, ...IDS }], maxBytesPerFile: 32 * KIB }
+  const broker = new ManualBroker(new FiniteDisk(1024 * KIB), options)
+  const consumer = broker.subscribe('t', 'c')
+  addFamily(broker, 'doc', ['7777', { body: 'slow', delay_ms: 3_000_000 }])
+  const fill = (): void => {
+    for (let i = 0; i < 400; i++) {
+      consumer.finishAll()
+      broker.pass(200)
+      broker.publishAndRun('t', `${i}`.padEnd(4 * KIB))
+    }
+  }
+  assert.throws(fill, /ENOSPC/)
+  broker.pass(10_000)
+  assert.equal(Number(recordsIn(broker).at(-1)!.name), 7777)
 })
 
 test('messages are finished on a disk without room for a record, and the gap is reported', async () => {

@@ -57,8 +57,8 @@ function assertSame(holes: Holes, set: ReadonlySet<number>): void {
   }
 }
 
-test('holes are a set of sequence numbers', () => {
-  fc.assert(
+test('holes are a set of sequence numbers', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
       const holes = new Holes()
       const set = new Set<number>()
@@ -92,9 +92,9 @@ test('adjacent ranges are merged', () => {
   assert.deepEqual(holes.ranges(), [[9, 41]])
 })
 
-test('subtracting leaves the numbers that the other set lacks', () => {
+test('subtracting leaves the numbers that the other set lacks', async () => {
   const numbers = fc.uniqueArray(anySequence, { maxLength: SPACE, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, numbers, (own, other) => {
       const [holes, others] = [new Holes(), new Holes()]
       for (const n of own) holes.add(n, n + 1)

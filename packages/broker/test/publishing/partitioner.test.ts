@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { batchIdOf, numberedIdOf } from '@tsq/protocol'
+
 import { Partitioner } from '../../src/publishing/partitioner.ts'
 
 function partitionOf(body: string, headers = '', joinsNumbers = true) {
@@ -16,6 +18,16 @@ test('the partition is the documented hash of the key, however it is spelled', (
   assert.equal(partitionOf('{"key":"José"}'), 7)
   assert.equal(partitionOf('{"key":"Jos\\u00e9"}'), 7)
   assert.equal(partitionOf('{"key":"a-rather-long-customer-key"}'), 10)
+})
+
+test('the ids of a numbered batch share a partition, and different batches do not', () => {
+  const all = Array.from({ length: 20 }, (_, batch) => {
+    const first = batchIdOf(String(batch).padStart(18, '0'))
+    const own = [0, 1, 9_999].map((i) => partitionOf('{}', `{"##id":"${numberedIdOf(first, i)}"}`))
+    assert.equal(new Set(own).size, 1)
+    return own[0]
+  })
+  assert.ok(new Set(all).size > 6)
 })
 
 test('a fallback id selects the partition only if the body has no id', () => {

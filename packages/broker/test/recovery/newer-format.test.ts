@@ -11,11 +11,11 @@ const FOLDER = '/data/topics/t'
 test('a topic written by a newer version prevents startup', () => {
   const broker = new MemoryBroker()
   broker.pub('m1')
-  const state = { ...FRESH_STATE, version: 3, name: 't', epoch: 1 }
+  const state = { ...FRESH_STATE, version: 4, name: 't', epoch: 1 }
   broker.files.replace(`${FOLDER}/topic.json`, encodeChecked(state), true)
   assert.throws(() => broker.afterKill(), {
     name: NewerFormat.name,
-    message: 'topic t was written by a newer tsq (format 3, this version supports up to 2)',
+    message: 'topic t was written by a newer tsq (format 4, this version supports up to 3)',
   })
 })
 

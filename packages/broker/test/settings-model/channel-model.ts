@@ -128,7 +128,7 @@ export class ChannelModel {
     if (key === undefined) return
     for (const other of this.messages.values()) {
       if (other === message || other.keys[this.orderBy] !== key) continue
-      const violation = `${this.name}: ${message.number} was delivered before ${other.number} was settled, both with key ${key}`
+      const violation: string = `${this.name}: ${message.number} was delivered before ${other.number} was settled, both with key ${key}`
       assert.notEqual(other.expectation, 'in flight', violation)
       if (other.expectation !== 'pending' || isWithheld(channel, other)) continue
       assert.ok(other.isDelayed || other.number > message.number, violation)

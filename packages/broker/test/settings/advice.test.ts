@@ -59,7 +59,8 @@ test('a value that does something else than it says is accepted with a warning',
     ['keep_dead_for', false, /max_dead=none/],
     ['max_run_time', false, /--max-msg-timeout/],
     ['order_by', 'json:/customer.id', /write json:\/customer\/id/],
-    ['dedupe_by', 'json:/a,json:/b', /write only one/],
+    ['dedupe_by', 'json:/a,/b', /begin each field with json:/],
+    ['dedupe_by', 'header:Ce-Id,json:/b', /case-sensitive/],
   ] as const) {
     checkSettings({ [name]: raw }, 'topic', { maxReqTimeoutMs: undefined })
     assert.match(warningsOf({ [name]: raw }).join(), advice)

@@ -121,13 +121,13 @@ test('a distant alarm stays in the heap once while nearer ones keep preceding it
   assert.equal(target.wakes.length, 501)
 })
 
-test('every alarm fires at its exact time, in whatever order they were set', () => {
+test('every alarm fires at its exact time, in whatever order they were set', async () => {
   const step = fc.oneof(
     fc.record({ index: fc.nat(3), inMs: fc.nat(50) }),
     fc.record({ advance: fc.nat(30) }),
     fc.record({ drop: fc.nat(3) }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
       const clock = new ManualClock()
       const alarms = new Alarms(clock)

@@ -14,8 +14,8 @@ const firsts = fc.oneof(
   fc.nat({ max: 10 }).map((n) => 2 ** 53 - (n + 1) * SPAN),
 )
 
-test('every number of a page finds that page, while others are added and deleted', () => {
-  fc.assert(
+test('every number of a page finds that page, while others are added and deleted', async () => {
+  await fc.assert(
     fc.property(fc.array(firsts, { maxLength: 150, size: 'max' }), (toggled) => {
       const map = new PageMap<number>(SPAN)
       const model = new Set<number>()

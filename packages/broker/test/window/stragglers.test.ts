@@ -45,8 +45,8 @@ function assertSame(table: Stragglers, model: Map<number, Entry>): void {
   assert.deepEqual(visited, new Set(model.keys()))
 }
 
-test('the table is a map from sequence number to cells', () => {
-  fc.assert(
+test('the table is a map from sequence number to cells', async () => {
+  await fc.assert(
     fc.property(fc.array(steps, { maxLength: 120, size: 'max' }), (all) => {
       const table = new Stragglers()
       const model = new Map<number, Entry>()

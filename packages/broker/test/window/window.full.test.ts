@@ -10,8 +10,8 @@ import { commands, Model } from './window-model.ts'
 
 const starts = fc.constantFrom(1, 63, 64, 1_000, 2 ** 32 - 40, 2 ** 40 - 40)
 
-test('Window behaves like a map of unsettled messages, near its minimum ring size', () => {
-  fc.assert(
+test('Window behaves like a map of unsettled messages, near its minimum ring size', async () => {
+  await fc.assert(
     fc.property(starts, commands(70), (start, all) => {
       fc.modelRun(() => ({ model: new Model(start), real: new Window(start) }), all)
     }),
@@ -19,8 +19,8 @@ test('Window behaves like a map of unsettled messages, near its minimum ring siz
   )
 })
 
-test('Window behaves like a map of unsettled messages, at larger spans', () => {
-  fc.assert(
+test('Window behaves like a map of unsettled messages, at larger spans', async () => {
+  await fc.assert(
     fc.property(starts, commands(1_500), (start, all) => {
       fc.modelRun(() => ({ model: new Model(start), real: new Window(start) }), all)
     }),

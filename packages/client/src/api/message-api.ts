@@ -50,6 +50,7 @@ export const MESSAGE_API = {
     returnUnread: 'internal',
     passOn: 'internal',
     drop: 'internal',
+    isLastOf: 'internal',
   },
   lacks: {
     'ack fin': 'call message.finish(), or let the handler return',

@@ -32,6 +32,7 @@ import {
 import { Deliveries } from './deliveries.ts'
 import { Admission } from './handling/admission.ts'
 import { asyncStack } from './handling/async-stack.ts'
+import { withMessageOutcomes } from './handling/batch-outcomes.ts'
 import { splitting } from './handling/batch-splitter.ts'
 import { Batches } from './handling/batches.ts'
 import {
@@ -116,6 +117,8 @@ export class Consumer<Data = unknown>
   #hasDefaultMaxInFlight: boolean
   #concurrency: number
   #isFullOfAbandoned = false
+  /** The channel's `max_attempts`, which nsqd reports only with leases. 0 for no limit. */
+  #channelMaxAttempts = 0
 
   /**
    * Does not connect until {@link run} or {@link ready} is called or a `for await` loop starts.
@@ -185,7 +188,10 @@ export class Consumer<Data = unknown>
         this.#shutdown?.onProgress()
       },
       onLostJob: (message) => this.observer?.onLostJob(message),
-      onMaxAttempts: (count) => this.observer?.onMaxAttempts(count),
+      onMaxAttempts: (count) => {
+        this.#channelMaxAttempts = count
+        this.observer?.onMaxAttempts(count)
+      },
       onDrained: () => this.#shutdown?.onProgress(),
       onDisconnected: () => {
         this.#deliveries.check()
@@ -293,18 +299,24 @@ export class Consumer<Data = unknown>
     const rules = (): string[] =>
       limit > 0 && size > limit ? [`batch size ${size} > maxInFlight ${limit}`] : []
     const { waitMs, split } = resolveOptions(batchOptions, given, rules, BATCH_HELP)
+    const isLastAttempt = (message: Message): boolean =>
+      message.isLastOf(this.#channelMaxAttempts) || message.attempts === this.#options.maxAttempts
     const batches = new Batches(this.#deliveries, {
       size,
       waitMs,
       brokerClock,
       isExhausted: () => ready.isExhausted,
+      runsAlone: (message) => split && message.attempts > 1 && isLastAttempt(message),
       onDue: () => this.#handlers?.schedule(),
     })
-    const handle = withOutcome(handler as BatchHandler)
+    const onHandlerError = (error: Error, message: Message): void =>
+      this.#onHandlerError(error, message)
+    const handle = withOutcome(withMessageOutcomes(handler as BatchHandler, onHandlerError))
     const splitter = splitting(handle, {
       onClosing: this.#onClosing,
       isClosing: () => this.#shutdown !== undefined,
-      onHandlerError: (error, message) => this.#onHandlerError(error, message),
+      isLastAttempt,
+      onHandlerError,
     })
     const guarded = this.#admission.guardBatch(split ? splitter : handle)
     const traced = this.#spans?.aroundBatch(guarded) ?? guarded
@@ -530,7 +542,7 @@ export class Consumer<Data = unknown>
   /**
    * Whether another handler may start. After a reconnect, nsqd delivers `maxInFlight` messages
    * regardless of the handlers that are still running, so the client must count those handlers
-   * itself. This is a method because Node 20 reads a private getter through a slow call into C++.
+   * itself. This is a method because V8 reads a private getter through a slow call into C++.
    */
   #hasRoomBesideLost(): boolean {
     const { lost, started } = this.#deliveries

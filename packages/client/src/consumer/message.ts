@@ -57,6 +57,8 @@ export interface HeldLease extends WatchedSource {
 
 /** The connection that a message came from. */
 export interface MessageSource extends WatchedSource {
+  readonly topic?: string
+  readonly channel?: string
   /** How long a message may wait for a handler. */
   readonly maxWaitMs: number
   /** Whether the connection's messages use the extended format, with headers. */
@@ -214,6 +216,17 @@ export class Message<Data = unknown> {
     this.end = end
   }
 
+  /**
+   * Whether a failure would use up the message's attempts. Its own limit overrides the channel's.
+   *
+   * @internal
+   */
+  isLastOf(channelMaxAttempts: number): boolean {
+    const own = this.source.hasHeaders ? Number(this.headers['##max_attempts']) : NaN
+    const max = own >= 0 ? own : channelMaxAttempts
+    return max > 0 && this.attempts >= max
+  }
+
   /** The lease or the connection, whichever decides how long nsqd waits for the message. */
   private get timingSource(): WatchedSource {
     return this.heldLease ?? this.source
@@ -357,6 +370,16 @@ export class Message<Data = unknown> {
   /** When nsqd accepted the message. */
   get publishedAt(): Date {
     return new Date(Number(this.timestampNs / 1_000_000n))
+  }
+
+  /** The topic that the message was consumed from. Empty for a message that a test has built. */
+  get topic(): string {
+    return this.source.topic ?? ''
+  }
+
+  /** The channel that delivered the message. Empty for a message that a test has built. */
+  get channel(): string {
+    return this.source.channel ?? ''
   }
 
   /** The address of the nsqd that delivered the message. */

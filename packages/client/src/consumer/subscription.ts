@@ -114,6 +114,8 @@ export interface SubscriptionEvents {
 
 export class Subscription implements ConnectionHandler, MessageSource, LeaseConnection<Lease> {
   readonly address: string
+  topic = ''
+  channel = ''
   readonly maxRdyCount: number
   readonly msgTimeoutMs: number
   readonly maxMsgTimeoutMs: number
@@ -205,6 +207,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     signal: AbortSignal,
     mode?: 'report' | 'gapless',
   ): Promise<void> {
+    this.topic = topic
+    this.channel = channel
     const connection = this.#connection
     const stopListening = onAbort(signal, () => this.destroy())
     try {

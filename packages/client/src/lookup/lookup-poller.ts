@@ -11,6 +11,8 @@ import { LookupNames, type Resolve } from './lookup-names.ts'
 const AFTER_LOSS_MS = [1_000, 2_000, 4_000, 8_000, 8_000, 8_000, 8_000, 8_000, 8_000, 8_000]
 /** While nothing is found, the waits grow no further than this step. */
 const SEARCHING_STEP = 2
+/** How long new nodes wait for the other nsqlookupds of a poll, whose machine may be off. */
+const LATE_MS = 500
 
 export interface PollerSettings {
   readonly intervalMs: number
@@ -44,6 +46,8 @@ export class LookupPoller {
   #afterLossTimer: NodeJS.Timeout | undefined
   /** The index of the last wait in `AFTER_LOSS_MS`. */
   #step = 0
+  /** The nodes that were last reported, before the filter. */
+  #listed: readonly string[] = []
   #polling: Promise<void> | undefined
 
   constructor(lookupds: readonly URL[], settings: PollerSettings) {
@@ -139,13 +143,28 @@ export class LookupPoller {
   async #round(): Promise<void> {
     if (this.#aborter.signal.aborted) return
     const queries = [...this.#lookupds.values()].map((lookupd) => this.#queryAll(lookupd))
-    const outcomes = (await Promise.all(queries)).flat()
+    const early = setInterval(() => this.#listNewNodes(), LATE_MS)
+    const outcomes = (await Promise.all(queries).finally(() => clearInterval(early))).flat()
     if (this.#aborter.signal.aborted) return
     this.wrongPort = outcomes.every((one) => one instanceof WrongLookupdError)
       ? outcomes[0]
       : undefined
+    this.#list(this.#found)
+  }
+
+  get #found(): string[] {
     const responses = [...this.#responses.values()].flatMap((byAddress) => [...byAddress.values()])
-    const found = [...new Set(responses.flat())]
+    return [...new Set(responses.flat())]
+  }
+
+  /** Only adds, because a poll that has not ended cannot tell that a node is gone. */
+  #listNewNodes(): void {
+    const all = [...new Set([...this.#listed, ...this.#found])]
+    if (all.length > this.#listed.length && !this.#aborter.signal.aborted) this.#list(all)
+  }
+
+  #list(found: string[]): void {
+    this.#listed = [...found]
     try {
       this.#settings.onNodes(this.#settings.filter?.(found) ?? found)
     } catch (error) {

@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events'
-import { encodeFin, encodeReq, encodeTouch } from '@tsq/protocol'
+import { encodeFin, encodeReq, encodeTouch, withoutByteOrderMark } from '@tsq/protocol'
 import { guard } from '@tsq/protocol/calls'
 import type { Message as Delivery } from '../consumer/message.ts'
 import { MESSAGE_API } from './api.ts'
@@ -61,7 +61,7 @@ export class Message extends EventEmitter {
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- as in the client's own message
   json<T = unknown>(): T {
     try {
-      this.#json ??= { value: JSON.parse(this.#delivery.text()) }
+      this.#json ??= { value: JSON.parse(withoutByteOrderMark(this.#delivery.text())) }
     } catch (cause) {
       throw new Error('Invalid JSON in Message', { cause })
     }

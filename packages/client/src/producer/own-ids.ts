@@ -4,7 +4,14 @@
 
 import { randomInt, randomUUID } from 'node:crypto'
 
-import { fallbackIdOf, HEADERS_LENGTH_BYTES, MAX_HEADERS_BYTES, writeIdIndex } from '@tsq/protocol'
+import {
+  checkHeaders,
+  fallbackIdOf,
+  HEADERS_LENGTH_BYTES,
+  MAX_HEADERS,
+  MAX_HEADERS_BYTES,
+  writeIdIndex,
+} from '@tsq/protocol'
 
 import type { CommandBuffer } from '../transport/command-buffer.ts'
 
@@ -20,11 +27,12 @@ export interface Form {
 
 const ID_START = '{"##id":"'
 const ID_AT = HEADERS_LENGTH_BYTES + ID_START.length
-const EMPTY_HEADERS_BYTES = '{}'.length
+export const EMPTY_HEADERS_BYTES = '{}'.length
 /** What an id adds to a message that has no other header. */
 export const OWN_ID_BYTES = ID_AT + `${randomUUID()}"}`.length
 /** What an id adds to other headers: all but the length and the braces, and a comma. */
 const MEMBER_BYTES = OWN_ID_BYTES - HEADERS_LENGTH_BYTES - EMPTY_HEADERS_BYTES + 1
+const MIN_MEMBER_BYTES = '"a":1,'.length
 const COUNTER_DIGITS = 8
 const COUNTER_LIMIT = 2 ** 30
 const HEX_DIGITS = Buffer.from('0123456789abcdef')
@@ -103,9 +111,23 @@ export function assignIds(holder: IdHolder): void {
 /** How many bytes an id adds to each message. Infinity if their headers leave no room. */
 export function idBytesFor({ bodies, hasHeaders, delayMs }: Form): number {
   if (!hasHeaders) return OWN_ID_BYTES + endFor(delayMs).length - 1
-  const formerBytes = headersBytesOf(bodies instanceof Uint8Array ? bodies : bodies[0]!)
+  const message = bodies instanceof Uint8Array ? bodies : bodies[0]!
+  const formerBytes = headersBytesOf(message)
   if (formerBytes <= EMPTY_HEADERS_BYTES) return OWN_ID_BYTES - HEADERS_LENGTH_BYTES - formerBytes
-  return formerBytes + MEMBER_BYTES <= MAX_HEADERS_BYTES ? MEMBER_BYTES : Infinity
+  return hasRoomIn(message, MEMBER_BYTES) ? MEMBER_BYTES : Infinity
+}
+
+/** Whether a message's headers may have one more, of this size. */
+export function hasRoomIn(message: Uint8Array, bytes: number): boolean {
+  const formerBytes = headersBytesOf(message)
+  if (formerBytes + bytes > MAX_HEADERS_BYTES) return false
+  if (formerBytes < MAX_HEADERS * MIN_MEMBER_BYTES) return true
+  const headers = Buffer.from(
+    message.buffer,
+    message.byteOffset + HEADERS_LENGTH_BYTES,
+    formerBytes,
+  )
+  return checkHeaders(headers, 0, formerBytes) < MAX_HEADERS
 }
 
 function writeCounter(bytes: Uint8Array, start: number, number: number): void {
@@ -113,7 +135,7 @@ function writeCounter(bytes: Uint8Array, start: number, number: number): void {
     bytes[start + i] = HEX_DIGITS[(number >>> (4 * (COUNTER_DIGITS - 1 - i))) & 15]!
 }
 
-function headersBytesOf(message: Uint8Array): number {
+export function headersBytesOf(message: Uint8Array): number {
   return (message[0]! << 8) | message[1]!
 }
 

@@ -99,7 +99,7 @@ export class PoolRouter implements Router {
       else inFlight.count++
     }
     // The messages of a partitioned topic go separate ways, and one must not wait for another's partition.
-    publish.mayJoin = publish.isBatchable && publish.mayBeNumbered && !this.isPartitioned(topic)
+    publish.mayJoin = publish.isJoinable && publish.mayBeNumbered && !this.isPartitioned(topic)
     if (publishChannel.hasSubscribers) {
       publishChannel.publish({ address: link.address, topic, messages, bytes, promise })
     }

@@ -39,7 +39,9 @@ export class PublishFactory {
     const plain = new Publish(topic, head, bodyBytes(body, this.#options.maxMessageBytes))
     if (delayMs === undefined) plain.isBatchable = true
     else plain.delayMs = delayMs
-    return this.#addHeaders('PUB_EXT', plain, options, wantsReceipt)
+    const publish = this.#addHeaders('PUB_EXT', plain, options, wantsReceipt)
+    publish.isJoinable = !wantsReceipt && publish.key === undefined
+    return publish
   }
 
   /** @throws {ArgumentError} */

@@ -42,6 +42,8 @@ export class Publish {
   hasKey = false
   /** Whether its messages have no id, and get one because a pool may send them again. */
   needsIds = false
+  /** Whether it is one message that needs no response of its own, and has no key. */
+  isJoinable = false
   /** Whether it may share a numbered batch with the publishes before it. */
   mayJoin = false
   /** Set once it has been written in a numbered batch: the id of that. */
@@ -97,7 +99,7 @@ export class Publish {
 
   /** Whether it still needs ids, and can get them from a numbered batch. */
   get mayBeNumbered(): boolean {
-    return this.needsIds && !this.hasHeaders && this.delayMs === undefined && !this.hasOwnIds
+    return this.needsIds && !this.hasOwnIds
   }
 
   number(batchId: string, index: number): void {
@@ -177,7 +179,7 @@ function fits(publish: Publish, { limits }: CommandBuffer, addedBytes = 0): bool
   return bodies.every(({ length }) => length <= maxBytes)
 }
 
-function lengthOf(bodies: Uint8Array | readonly Uint8Array[]): number {
+export function lengthOf(bodies: Uint8Array | readonly Uint8Array[]): number {
   if (bodies instanceof Uint8Array) return bodies.length
   let bytes = 0
   for (const body of bodies) bytes += body.length

@@ -9,6 +9,7 @@ const CHUNK_BYTES = 65_536
 const BORROW_BYTES = 16_384
 /** More bytes than this are sent before the turn ends. */
 const EARLY_FLUSH_BYTES = 262_144
+const MAX_SPARE_CHUNKS = EARLY_FLUSH_BYTES / CHUNK_BYTES
 const LF = 0x0a
 export const FIN = Buffer.from('FIN ')
 const FIN_WORD = FIN.readInt32LE()
@@ -42,6 +43,9 @@ export class CommandBuffer {
   #batchEnd = -1
   #parts: Buffer[] = []
   #partBytes = 0
+  /** The full chunks among the parts, and those that can be filled again. A new chunk costs garbage collection. */
+  #full: Buffer[] = []
+  readonly #spare: Buffer[] = []
   #isScheduled = false
   #isClosed = false
   readonly #onTurnEnd = (): void => {
@@ -68,6 +72,7 @@ export class CommandBuffer {
     this.#isClosed = true
     this.#batchAt = -1
     this.#parts = []
+    this.#full = []
     this.#start = this.#end = 0
   }
 
@@ -141,19 +146,21 @@ export class CommandBuffer {
   }
 
   /**
-   * Copies one more body into the last command, if that is an MPUB that lies wholly in the unsent part of
+   * Copies one more body, after its headers if it has any, into the last command, if that is an MPUB that lies wholly in the unsent part of
    * the current chunk. Returns false if it is not, or the body fits neither there nor in `maxBodyBytes`.
    */
-  addBody(body: Uint8Array, maxBodyBytes: number): boolean {
+  addBody(headers: Uint8Array | undefined, body: Uint8Array, maxBodyBytes: number): boolean {
     const at = this.#batchAt
-    const end = this.#end + 4 + body.length
+    const bytes = (headers?.length ?? 0) + body.length
+    const end = this.#end + 4 + bytes
     const size = end - at - 4
     if (at === -1 || this.#end !== this.#batchEnd) return false
     if (end > CHUNK_BYTES || size > maxBodyBytes) return false
     this.#view.setInt32(at, size)
     this.#view.setInt32(at + 4, this.#view.getInt32(at + 4) + 1)
-    this.#int32(body.length)
-    this.#chunk.set(body, this.#end)
+    this.#int32(bytes)
+    if (headers !== undefined) this.#chunk.set(headers, this.#end)
+    this.#chunk.set(body, end - body.length)
     this.#end = this.#batchEnd = end
     return true
   }
@@ -224,7 +231,11 @@ export class CommandBuffer {
     const parts = this.#parts
     this.#parts = []
     this.#partBytes = 0
-    if (this.#transport.write(parts)) this.#start = this.#end = 0
+    const isWritten = this.#transport.write(parts)
+    if (isWritten) this.#start = this.#end = 0
+    if (this.#full.length === 0) return
+    if (isWritten) this.#spare.push(...this.#full.slice(0, MAX_SPARE_CHUNKS - this.#spare.length))
+    this.#full = []
   }
 
   #body(body: Uint8Array): void {
@@ -250,7 +261,8 @@ export class CommandBuffer {
       this.#seal()
       if (this.#partBytes > EARLY_FLUSH_BYTES) this.flush()
       if (this.#end + bytes > CHUNK_BYTES) {
-        this.#chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES)
+        this.#full.push(this.#chunk)
+        this.#chunk = this.#spare.pop() ?? Buffer.allocUnsafeSlow(CHUNK_BYTES)
         this.#view = viewOf(this.#chunk)
         this.#start = this.#end = 0
       }

@@ -213,7 +213,9 @@ void test('what no node accepts is given up after ten periods', async (t) => {
 void test('with 50,000 unconfirmed responses it takes no more messages', (t) => {
   const { holder, seen, connect } = setUp(t)
   const a = connect('a')
-  for (let i = 0; i < 50_000; i++) holder.respond(a.deliver('x'), undefined)
+  for (let i = 1; i < 50_000; i++) holder.respond(a.deliver('x'), undefined)
+  assert.equal(seen.reserved, 0)
+  holder.respond(a.deliver('x'), undefined)
   assert.equal(seen.reserved, Infinity)
   a.reply()
   a.reply()

@@ -263,14 +263,14 @@ void test('stop cancels all timers', () => {
   assert.equal(clock.pending, 0)
 })
 
-void test('the total RDY never exceeds the limit, for any sequence of events', () => {
+void test('the total RDY never exceeds the limit, for any sequence of events', async () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant('add' as const) }),
     fc.record({ kind: fc.constantFrom('remove', 'deliver', 'finish', 'fail'), at: fc.nat(9) }),
     fc.record({ kind: fc.constant('limit' as const), count: fc.nat(12) }),
     fc.record({ kind: fc.constant('wait' as const), ms: fc.nat(5_000) }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
       const { clock, control, peers, total } = setUp(0, { maxInFlight: 4 })
       let limit = 4

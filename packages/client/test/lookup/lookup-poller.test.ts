@@ -216,3 +216,26 @@ test('while nothing is found, it polls at least every four seconds', async (t) =
   }
   poller.stop()
 })
+
+test('a silent nsqlookupd does not hold back the nodes that another has listed', async (t) => {
+  t.mock.timers.enable({ apis: ['setInterval'] })
+  const results: string[][] = []
+  let answerLate!: (nodes: string[]) => void
+  const late = new Promise<string[]>((resolve) => (answerLate = resolve))
+  const lookupds = ['10.0.0.1:4161', '10.0.0.2:4161'].map((text) => parseLookupdAddress(text))
+  const poller = new LookupPoller(lookupds, {
+    intervalMs: 60_000,
+    jitter: 0,
+    filter: undefined,
+    lookUp: ({ url }) => (url.hostname === '10.0.0.1' ? late : Promise.resolve(['b:4150'])),
+    onNodes: (addresses) => results.push(addresses),
+    onError: assert.ifError,
+  })
+  const polled = poller.poll()
+  await new Promise(setImmediate)
+  for (const _ of [1, 2]) t.mock.timers.tick(500)
+  assert.deepEqual(results, [['b:4150']])
+  answerLate(['a:4150'])
+  await polled
+  assert.deepEqual(results.at(-1), ['a:4150', 'b:4150'])
+})

@@ -17,7 +17,7 @@ function decode(message: Uint8Array) {
   }
 }
 
-test('each message of a batch gets the shared headers, its id and its body', () => {
+test('each message of a batch gets the shared headers, its id and its body', async () => {
   const id = fc.oneof(
     fc.uuid(),
     fc.string({ minLength: 1 }),
@@ -26,7 +26,7 @@ test('each message of a batch gets the shared headers, its id and its body', () 
   const body = fc.uint8Array({ minLength: 1 }).map((bytes) => Buffer.from(bytes))
   const shared = fc.constantFrom({}, { name: 'é"' }, { 7: 1, '##key': 'k', '##id': undefined })
   const delay = fc.constantFrom(undefined, 250)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(id, body)), shared, delay, (messages, headers, delayMs) => {
       const ids = messages.map(([one]) => one)
       const bodies = messages.map(([, one]) => one)

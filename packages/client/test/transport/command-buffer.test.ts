@@ -31,3 +31,28 @@ void test('the FINs of leases keep every digit, at any alignment and across chun
   commands.flush()
   assert.equal(written.join(''), expected)
 })
+
+void test('a chunk is filled again only once its bytes are sent', () => {
+  const random = new Random(2)
+  const [sent, unsent, expected]: [Buffer[], Buffer[], Buffer[]] = [[], [], []]
+  const chunks = new Set<ArrayBufferLike>()
+  const commands = new CommandBuffer({
+    write: (parts) => {
+      unsent.push(...parts)
+      for (const { buffer } of parts) chunks.add(buffer)
+      if (random.chance(0.1)) return false
+      sent.push(Buffer.concat(unsent.splice(0)))
+      return true
+    },
+    pendingBytes: () => 0,
+    writesDone: () => sent.length,
+  })
+  for (let i = 0; i < 1_000; i++) {
+    expected.push(Buffer.alloc(random.between(1, 30_000), i))
+    commands.bytes(expected.at(-1)!)
+    if (random.chance(0.1)) commands.flush()
+  }
+  commands.flush()
+  assert.ok(Buffer.concat([...sent, ...unsent]).equals(Buffer.concat(expected)))
+  assert.ok(chunks.size < 80, `${chunks.size} chunks`)
+})

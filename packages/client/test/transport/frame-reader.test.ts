@@ -12,10 +12,10 @@ function reading(maxFrameBytes = 1_000_000): { reader: FrameReader; frames: [num
   return { reader, frames }
 }
 
-void test('reads the same frames however the bytes are split', () => {
+void test('reads the same frames however the bytes are split', async () => {
   const frame = fc.tuple(fc.integer({ min: 0, max: 2 }), fc.uint8Array({ maxLength: 300 }))
   const cuts = fc.array(fc.integer({ min: 1, max: 400 }), { minLength: 1, maxLength: 40 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame, { maxLength: 20 }), cuts, (frames, sizes) => {
       const bytes = Buffer.concat(frames.map(([type, data]) => encodeFrame(type, data)))
       const { reader, frames: seen } = reading()

@@ -23,8 +23,8 @@ void test('CRC-32C matches the reference values', () => {
   assert.equal(crc32c(Buffer.alloc(32, 0xff)), 0x62a8ab43)
 })
 
-void test('blocks round-trip', () => {
-  fc.assert(
+void test('blocks round-trip', async () => {
+  await fc.assert(
     fc.property(repetitive, (bytes) => {
       const plain = bytes.subarray(0, 65_536)
       assert.ok(uncompressBlock(compressBlock(plain)).equals(plain))
@@ -59,8 +59,8 @@ void test('a block with every element type is decompressed', () => {
   assert.equal(uncompressBlock(block).toString(), 'abcdabcdabcdabcd')
 })
 
-void test('damaged blocks throw and never access memory out of bounds', () => {
-  fc.assert(
+void test('damaged blocks throw and never access memory out of bounds', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       try {
         uncompressBlock(Buffer.from(bytes))
@@ -75,7 +75,7 @@ void test('damaged blocks throw and never access memory out of bounds', () => {
 void test('the JavaScript codec and the snappy package interoperate', async () => {
   const native = await loadCodec()
   assert.notEqual(native, plainCodec, 'the snappy package is installed here')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(repetitive, { maxLength: 6 }), fc.boolean(), (writes, isNative) => {
       const encoder = new SnappyEncoder(isNative ? native : plainCodec)
       const decoder = new SnappyDecoder(isNative ? plainCodec : native)

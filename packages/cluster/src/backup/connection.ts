@@ -46,6 +46,18 @@ export function connectionProblems(options: NatsConnectionOptions): string[] {
   return isNameIdle ? [...problems, '--cluster-name needs --replicate-to'] : problems
 }
 
+/** The servers and the login. @throws {StartupError} if a file for TLS cannot be read. */
+export function natsAccessOf(
+  options: NatsConnectionOptions,
+): ReturnType<typeof natsOptionsOf> & { tls: ReturnType<typeof loadClientTls> } {
+  const tls = loadClientTls({
+    rootCa: { flag: 'replicate-tls-root-ca-file', file: options.replicateTlsRootCaFile },
+    cert: { flag: 'replicate-tls-cert', file: options.replicateTlsCert },
+    key: { flag: 'replicate-tls-key', file: options.replicateTlsKey },
+  })
+  return { ...natsOptionsOf({ replicateMaxBytes: 0, ...options }), tls }
+}
+
 /** Runs the work with a connection to NATS. @throws {BackupError | StartupError} if there is none within 10 s. */
 export async function withCluster<T>(
   options: NatsConnectionOptions,
@@ -54,17 +66,12 @@ export async function withCluster<T>(
   work: (context: ClusterContext) => Promise<T>,
 ): Promise<T> {
   const { connectNats } = await import('../replication/nats/nats.ts').catch(explainMissingLibrary)
-  const tls = loadClientTls({
-    rootCa: { flag: 'replicate-tls-root-ca-file', file: options.replicateTlsRootCaFile },
-    cert: { flag: 'replicate-tls-cert', file: options.replicateTlsCert },
-    key: { flag: 'replicate-tls-key', file: options.replicateTlsKey },
-  })
+  const access = natsAccessOf(options)
   const failures = new Set<string>()
   const signal = AbortSignal.timeout(CONNECT_MS)
   const logger: Logger = silentLogger()
   await using link = await connectNats({
-    ...natsOptionsOf({ replicateMaxBytes: 0, ...options }),
-    tls,
+    ...access,
     monitor: [],
     name,
     logger,

@@ -4,6 +4,7 @@ export { backUpCluster } from './backup.ts'
 export {
   connectionProblems,
   maxBytesOption,
+  natsAccessOf,
   natsConnectionOptions,
   withCluster,
 } from './connection.ts'

@@ -75,12 +75,18 @@ export class Diagnoser {
 
   async #all(tested: Tested): Promise<Results> {
     const startMs = performance.now()
-    const [results, catchUp] = await Promise.all([
+    const [results, catchUp, members] = await Promise.all([
       this.#confirmed(tested),
       tested.access && testCatchUp(tested.access),
+      tested.access?.members(),
     ])
     const tookMs = Math.round(performance.now() - startMs)
-    return { ...results, took_ms: tookMs, ...(catchUp && { catch_up: catchUp }) }
+    return {
+      ...results,
+      took_ms: tookMs,
+      ...(catchUp && { catch_up: catchUp }),
+      ...(members && { members }),
+    }
   }
 
   /** A fault counts only if a second test finds it too, since a busy process can fail one. */

@@ -50,7 +50,8 @@ export async function testServers(
     const servers = all.map((one, i): ServerLink => {
       const at = open.indexOf(one)
       const outcome = at === -1 ? failureOf(one) : outcomeOf(at, at)
-      return { address: one.address, name: one.name, ...outcome, ...lookups[i] }
+      const id = one.connection?.info?.server_id
+      return { address: one.address, name: one.name, id, ...outcome, ...lookups[i] }
     })
     const working = [...open.keys()].filter((i) => outcomeOf(i, i).result === 'ok')
     const routes = working.flatMap((i) =>

@@ -1,5 +1,5 @@
 import { isKeptTopic, TopicFull } from '@tsq/broker'
-import { isRecordTopic, type TopicName } from '@tsq/protocol'
+import { isBeyondOnePointer, isRecordTopic, type TopicName } from '@tsq/protocol'
 
 import * as json from '../json-codec.ts'
 import {
@@ -243,7 +243,11 @@ export class Operations {
 
   /** A node that lacks a setting applies no further settings of its topic. @throws {ChangeRefused} */
   #checkSupported(values: Partitioning['values']): void {
-    for (const [setting, feature] of NEW_SETTINGS) {
+    // Such a node would take several fields for one pointer, and route their messages elsewhere.
+    const newForms = ['dedupe_by', 'order_by', 'fair_by']
+      .filter((setting) => isBeyondOnePointer(String(values[setting])))
+      .map((setting) => [setting, 'message_fields'] as const)
+    for (const [setting, feature] of [...NEW_SETTINGS, ...newForms]) {
       const nodes = values[setting] ? this.#context.peers.lacking(feature) : []
       if (nodes.length > 0)
         throw new ChangeRefused(

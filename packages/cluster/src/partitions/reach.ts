@@ -168,6 +168,7 @@ export class ReachWatch {
     this.isCutOff = isCutOff
     if (isCutOff)
       logger.error(`${CUT_OFF}: turning away the clients of partitioned topics`, {
+        code: 'consumers_turned_away',
         about: 'cluster',
       })
     else logger.info(`no longer ${CUT_OFF}`)

@@ -5,7 +5,7 @@ import { type OptionsOf, StartupError } from '@tsq/daemon'
 import type { NatsOptions } from './nats/nats.ts'
 import { listOf, type replicationOptions } from './options.ts'
 
-const LIBRARIES = '@nats-io/transport-node@3.3.1 @nats-io/jetstream@3.3.1'
+const LIBRARIES = '@nats-io/transport-node@3.5.0 @nats-io/jetstream@3.5.0'
 
 type AllFlags = OptionsOf<typeof replicationOptions>
 type ConnectionFlag = Exclude<

@@ -194,3 +194,21 @@ test('the time that 0.6.0 has saved is read', () => {
   const { atStart } = new SavedTime(files, '/data', silentLogger())
   assert.deepEqual(atStart, { clusterMs: 2_000.5, systemMs: 1_000 })
 })
+
+// With the longest sleep of the schedules, this gives the 30 s of docs/reference/limits.md.
+test('a step of all clocks shows within 15 s, wherever in a round it falls', async () => {
+  const delaysMs: number[] = []
+  for (let phaseMs = 0; phaseMs < 5_000; phaseMs += 250) {
+    const { timeline, add, start } = network()
+    const nodes = await start(add(0), add(0), add(0))
+    await timeline.pass(SETTLE_MS + phaseMs)
+    for (const { system } of nodes) system.shiftWall(HOUR_MS)
+    let delayMs = 0
+    for (; delayMs < 2 * SETTLE_MS; delayMs += 250) {
+      if (!nodes.some(({ keeper }) => keeper.clock.isCorrecting)) break
+      await timeline.pass(250)
+    }
+    delaysMs.push(delayMs)
+  }
+  assert.equal(Math.max(...delaysMs), 15_000)
+})

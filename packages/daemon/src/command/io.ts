@@ -8,7 +8,7 @@ export interface Io {
   readonly stdout: NodeJS.WriteStream
   readonly stderr: NodeJS.WriteStream
   readonly env: NodeJS.ProcessEnv
-  exitCode?: number | string | undefined
+  exitCode?: number | string | null | undefined
 }
 
 const given = new AsyncLocalStorage<Io>()

@@ -23,6 +23,7 @@ const NODE_CODES = {
   CROSS_SITE_REQUEST: FINAL,
   DURABILITY_UNAVAILABLE: TEMPORARY,
   EXITING: TEMPORARY,
+  CHILDREN_NOT_SUPPORTED: FINAL,
   IDS_NOT_TRACKED: FINAL,
   INCOMPLETE: TEMPORARY,
   INTERNAL_ERROR: TEMPORARY,
@@ -54,6 +55,7 @@ const NODE_CODES = {
   // Among its causes are a rolling upgrade, and manual runs that are still waiting.
   SCHEDULE_CONFLICT: TEMPORARY,
   SCHEDULE_NOT_FOUND: FINAL,
+  SCHEDULES_UNAVAILABLE: FINAL,
   SETTINGS_DAMAGED: FINAL,
   SETTINGS_KEPT: FINAL,
   TLS_REQUIRED: FINAL,
@@ -61,11 +63,13 @@ const NODE_CODES = {
   TOO_MANY_PEEKS: TEMPORARY,
   TOO_MANY_RECEIVES: TEMPORARY,
   TOO_MANY_REGISTRATIONS: TEMPORARY,
+  TOO_MANY_SCHEDULES: FINAL,
   TOO_MANY_WATCHES: FINAL,
   TOPIC_FULL: TEMPORARY,
   TOPIC_NOT_FOUND: FINAL,
   TOPIC_PROTECTED: FINAL,
   RESULTS_NOT_KEPT: FINAL,
+  WAITS_FOR_CHILDREN: FINAL,
   WATCHER_NOT_FOUND: TEMPORARY,
   UNAUTHORIZED: FINAL,
   UNKNOWN_HOST: FINAL,
@@ -124,6 +128,8 @@ type ParameterCode = `${'INVALID' | 'MISSING'}_ARG_${string}`
 const PARAMETER_CODE = /^(?:INVALID|MISSING)_ARG_[A-Z_]{1,32}$/
 
 export type HttpErrorCode = keyof typeof CODES | ParameterCode
+
+export type NsqadminErrorCode = keyof typeof NSQADMIN_CODES
 
 /** Whether nsqd or nsqlookupd can respond with this code. */
 export function isNodeErrorCode(code: string): code is HttpErrorCode {

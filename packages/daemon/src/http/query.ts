@@ -1,3 +1,5 @@
+import { isUtf8 } from 'node:buffer'
+
 import { HttpError } from './http-error.ts'
 
 /** The query parameters of a request. If one is repeated, its first value is used. */
@@ -26,11 +28,13 @@ export class Query {
 
 const BAD_ESCAPE = /%(?![0-9a-fA-F]{2})/
 const ESCAPED = /[%+]/
+/** Their own check refuses any character outside ASCII, with the error that NSQ gives. */
+const NAME_PARAMETERS = new Set<string | undefined>(['topic', 'channel'])
 
 /**
  * Reads the part of a request's target after the first `?`.
  *
- * @throws {HttpError} 400 `INVALID_REQUEST` for a bad `%` escape or a raw `;`.
+ * @throws {HttpError} 400 `INVALID_REQUEST` for a bad `%` escape, a raw `;` or text that is not UTF-8.
  */
 export function parseQuery(target: string): Query {
   const values = new Map<string, string>()
@@ -47,18 +51,42 @@ export function parseQuery(target: string): Query {
     if (part === '') continue
     const equals = part.indexOf('=')
     const name = decode(equals === -1 ? part : part.slice(0, equals))
-    const value = equals === -1 ? '' : decode(part.slice(equals + 1))
+    const value = equals === -1 ? '' : decode(part.slice(equals + 1), name)
     if (!values.has(name)) values.set(name, value)
     else if (values.get(name) !== value) conflicting = name
   }
   return new Query(values, conflicting)
 }
 
-// Decodes bytes. Escapes that are invalid UTF-8 pass here, and fail later in name validation.
-function decode(text: string): string {
+/** @param name of the parameter whose value this is. @throws {HttpError} 400 */
+function decode(text: string, name?: string): string {
   if (!ESCAPED.test(text)) return text
+  const bytes = bytesOf(text)
+  if (isUtf8(bytes) || NAME_PARAMETERS.has(name)) return bytes.toString()
+  throw new HttpError(400, 'INVALID_REQUEST', {}, notUtf8(name))
+}
+
+/** For a query or a form that `URLSearchParams` reads, which would replace invalid bytes. Returns why it is refused, if it is. */
+export function invalidEscapesIn(form: string): string | undefined {
+  if (!/%[89a-f]/i.test(form)) return undefined
+  const invalid = form
+    .split('&')
+    .find((part) => !isUtf8(bytesOf(Buffer.from(part).toString('latin1'))))
+  return invalid === undefined ? undefined : notUtf8(invalid.split('=', 1)[0])
+}
+
+/** @param text one character for each byte. */
+function bytesOf(text: string): Buffer {
   const bytes = text
     .replaceAll('+', ' ')
-    .replace(/%(..)/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
-  return Buffer.from(bytes, 'latin1').toString('utf8')
+    .replace(/%([0-9a-fA-F]{2})/g, (_, hex: string) =>
+      String.fromCharCode(Number.parseInt(hex, 16)),
+    )
+  return Buffer.from(bytes, 'latin1')
+}
+
+function notUtf8(name: string | undefined): string {
+  const subject =
+    name === undefined ? "a parameter's name" : `the parameter ${JSON.stringify(name.slice(0, 64))}`
+  return `${subject} is not UTF-8 text; encode it as UTF-8`
 }

@@ -14,12 +14,13 @@ import {
 const POSSIBLY_UNSAFE_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|[\d.]+[eE])/
 
 /**
- * Like `JSON.parse`, but a number that would be rounded becomes a `LosslessNumber`.
+ * Like `JSON.parse`, but a number that would be rounded becomes a `LosslessNumber`, and a byte order mark is skipped.
  *
  * @throws {SyntaxError} for invalid JSON.
  * @throws {RangeError} when the text has such a number and is nested thousands of levels deep.
  */
-export function parseJson(text: string): unknown {
+export function parseJson(given: string): unknown {
+  const text = given.startsWith('\ufeff') ? given.slice(1) : given
   if (!POSSIBLY_UNSAFE_NUMBER.test(text)) return JSON.parse(text)
   return parse(text, undefined, {
     parseNumber,

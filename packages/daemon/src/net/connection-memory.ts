@@ -1,7 +1,11 @@
 import { size } from '../options/kinds.ts'
 import type { Option } from '../options/option.ts'
+import { memoryBytes } from '../process/memory.ts'
+import { BodyBudget } from './body-budget.ts'
 
 const MIB = 1024 * 1024
+/** While it is parsed, a body takes several times its size, and that memory is freed only by a collection. */
+const BODIES_SHARE = 1 / 16
 const NOTHING: readonly Uint8Array[] = []
 
 /** A connection that keeps bytes in memory for its peer. */
@@ -22,6 +26,8 @@ export interface MemoryHolder {
  */
 export class ConnectionMemory {
   readonly limitBytes: number
+  /** Keeps the bodies of peers that send normally well below the limit, and within the machine's memory. */
+  readonly bodies: BodyBudget
   #heldBytes = 0
   /** Connections that hold any bytes, oldest first. */
   readonly #holders = new Set<MemoryHolder>()
@@ -31,6 +37,7 @@ export class ConnectionMemory {
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes
+    this.bodies = new BodyBudget(Math.min(limitBytes / 2, memoryBytes() * BODIES_SHARE))
   }
 
   get heldBytes(): number {

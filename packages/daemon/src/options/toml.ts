@@ -1,9 +1,19 @@
 import { typographyHint } from '@tsq/protocol/values'
 import { parse, stringify, TomlError } from 'smol-toml'
 
+/** A string may lack its end, so that no text is searched twice. */
+const STRING = String.raw`"""[^]*?(?:"""|$)|'''[^]*?(?:'''|$)|"(?:[^\n]*?(?<!\\)(?:\\\\)*"|.*)|'[^'\n]*'?`
 /** Matches strings and comments, in order to skip them, and captures values such as `10.000`. */
-const AMBIGUOUS_NUMBER =
-  /"""[^]*?"""|'''[^]*?'''|"(?:\\.|[^"\\\n])*"|'[^'\n]*'|#.*|=[ \t]*\+?([1-9]\d*\.000)\b/g
+const AMBIGUOUS_NUMBER = new RegExp(String.raw`${STRING}|#.*|=[ \t]*\+?([1-9]\d*\.000)\b`, 'g')
+/** Likewise, and captures the marks that begin a table or a value. */
+const MARK = new RegExp(String.raw`${STRING}|#.*|([.=,[{])`, 'g')
+/** Each takes a few hundred bytes while it is parsed, however short it is. */
+const MAX_VALUES = 250_000
+/** Deeper values would overflow the stack of the functions that walk them. */
+const MAX_DEPTH = 64
+const TOO_DEEP = `it is nested too deeply: the limit is ${MAX_DEPTH} levels`
+/** A longer line was not typed. */
+const MAX_HINTED_CHARS = 1_000
 const STRING_OR_COMMENT = /"(?:\\.|[^"\\])*"|'[^']*'|#.*/g
 
 /** Common mistakes, by the look of the line. */
@@ -25,16 +35,38 @@ const MISTAKES: readonly (readonly [RegExp, string])[] = [
  *   secrets.
  */
 export function parseToml(source: string): Record<string, unknown> {
+  checkSize(source)
   const quoted = source.replace(AMBIGUOUS_NUMBER, (match, number: string | undefined) =>
     number === undefined ? match : `= "${number}"`,
   )
   try {
-    return parse(quoted, { integersAsBigInt: true })
+    const document = parse(quoted, { integersAsBigInt: true })
+    checkDepth(document, 0)
+    return document
   } catch (error) {
     if (!(error instanceof TomlError)) throw error
-    const hint = hintFor(source.split('\n')[error.line - 1] ?? '')
+    // oxlint-disable-next-line preserve-caught-error -- it quotes the file, which may hold secrets
+    if (error.message.includes('excessively nested')) throw new SyntaxError(TOO_DEEP)
+    const hint = hintFor(
+      source.split('\n', error.line)[error.line - 1]?.slice(0, MAX_HINTED_CHARS) ?? '',
+    )
+    // oxlint-disable-next-line preserve-caught-error -- as above
     throw new SyntaxError(`line ${error.line}: ${error.message.split('\n')[0]!}${hint}`)
   }
+}
+
+function checkSize(source: string): void {
+  let count = 0
+  for (const [, mark] of source.matchAll(MARK)) {
+    if (mark !== undefined && ++count > MAX_VALUES)
+      throw new SyntaxError(`it has too many tables and values: the limit is ${MAX_VALUES}`)
+  }
+}
+
+function checkDepth(value: unknown, depth: number): void {
+  if (typeof value !== 'object' || value === null || value instanceof Date) return
+  if (depth > MAX_DEPTH) throw new SyntaxError(TOO_DEEP)
+  for (const inner of Object.values(value)) checkDepth(inner, depth + 1)
 }
 
 /** The reverse of {@link parseToml}. */

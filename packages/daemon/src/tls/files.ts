@@ -17,7 +17,10 @@ export function readCertificates(flag: string, file: string): Buffer {
 
 /** @throws {Error} that names the flag and the file, when it can't be read or holds anything else. */
 export function readPrivateKey(flag: string, file: string): Buffer {
-  return read(flag, file, createPrivateKey)
+  return read(flag, file, (pem) => {
+    if (!pem.includes('PRIVATE KEY-----')) throw new Error('no PEM private key found')
+    return createPrivateKey(pem)
+  })
 }
 
 function read(flag: string, file: string, check: (pem: Buffer) => unknown): Buffer {

@@ -50,8 +50,8 @@ test('durations are printed as Go prints them', () => {
   for (const [ms, text] of cases) assert.equal(formatGoDuration(ms), text)
 })
 
-test('a printed duration reads back as the same duration, to the nanosecond', () => {
-  fc.assert(
+test('a printed duration reads back as the same duration, to the nanosecond', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: -NS_2_DAYS, max: NS_2_DAYS }), (ns) => {
       const ms = Math.trunc(ns / 1e6) + (ns % 1e6) / 1e6
       const back = parseDuration(formatGoDuration(ms))
@@ -59,13 +59,13 @@ test('a printed duration reads back as the same duration, to the nanosecond', ()
       assert.equal(Math.round(back * 1e6), Math.round(ms * 1e6))
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 1e12 }), (ms) => {
       assert.equal(parseDuration(formatGoDuration(ms)), ms)
     }),
   )
 })
 
-test('no text makes the parser throw', () => {
-  fc.assert(fc.property(fc.string(), (text) => void parseDuration(text)))
+test('no text makes the parser throw', async () => {
+  await fc.assert(fc.property(fc.string(), (text) => void parseDuration(text)))
 })

@@ -29,8 +29,8 @@ test('what is not an integer is a parse error, and a huge one is out of range', 
   assert.equal(parseGoInteger('99999999999999999999'), 'value out of range')
 })
 
-test('integers in decimal read back', () => {
-  fc.assert(
+test('integers in decimal read back', async () => {
+  await fc.assert(
     fc.property(fc.maxSafeInteger(), (value) => assert.equal(parseGoInteger(String(value)), value)),
   )
 })
@@ -52,9 +52,9 @@ test('all of Go’s booleans keep their meaning', () => {
   for (const word of ['', '2']) assert.equal(parseBoolean(word), undefined)
 })
 
-test('JSON escapes what Go escapes, and stays the same JSON', () => {
+test('JSON escapes what Go escapes, and stays the same JSON', async () => {
   assert.equal(goJson({ a: '<b>&' }), '{"a":"\\u003cb\\u003e\\u0026"}')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       assert.deepEqual(JSON.parse(goJson(value)), JSON.parse(JSON.stringify(value)))
     }),

@@ -26,7 +26,7 @@ void suite('an HTTP request', () => {
     let firstBytes = Buffer.alloc(0)
     const tcp = createTcpServer((socket) => {
       socket.on('error', () => undefined)
-      socket.once('data', (bytes) => {
+      socket.once('data', (bytes: Buffer<ArrayBuffer>) => {
         firstBytes = bytes
         socket.destroy()
       })

@@ -5,9 +5,9 @@ import * as fc from '@tsq/testing/fast-check'
 
 import { isJsonObject, parseJson, stringifyJson } from '../../src/json/index.ts'
 
-test('an integer of any size keeps its digits at any position', () => {
+test('an integer of any size keeps its digits at any position', async () => {
   const shapes = fc.constantFrom('#', '[#]', '[1, #]', '{"a":\n#}', '{"__proto__":{"a":[#]}}')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt(), fc.nat(60), shapes, (integer, shift, shape) => {
       const text = shape.replace('#', String(integer / 10n ** BigInt(shift)))
       assert.equal(stringifyJson(parseJson(text)), text.replaceAll(/\s/g, ''))
@@ -22,8 +22,8 @@ test('long decimals and extreme exponents keep their digits', () => {
   }
 })
 
-test('other values are unchanged beside a large integer', () => {
-  fc.assert(
+test('other values are unchanged beside a large integer', async () => {
+  await fc.assert(
     fc.property(fc.json(), (json) => {
       const text = `[${json},9007199254740993]`
       assert.equal(stringifyJson(parseJson(text)), text)

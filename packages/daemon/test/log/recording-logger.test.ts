@@ -20,6 +20,7 @@ test('warnings and errors are counted for an hour, whatever the log level is', (
   logger.warn('shard 12 is slow')
   logger.error('bad magic', { about: 'client' })
   logger.child({ topic: 't' }).fatal('crashed', { err: new Error('why\n    at stack') })
+  time.nowMs = HOUR_MS - 1
   assert.deepEqual(shown(), ['2 warn shard 12 is slow', '1 error TOPIC(t): crashed - why'])
   time.nowMs = HOUR_MS
   assert.deepEqual(shown(), [])
@@ -42,6 +43,18 @@ test('a flood is bounded, and displaces no other sort of line', () => {
   assert.equal(shown().length, 11)
   assert.equal(shown()[0], '1 warn first')
   assert.ok(shown().every((line) => line.length < 520))
+})
+
+test('a line is kept up to 500 characters', () => {
+  const longest = `${'word '.repeat(99)}whole`
+  for (const [text, kept] of [
+    [longest, longest],
+    [`${longest}r`, `${'word '.repeat(99)}…`],
+  ] as const) {
+    const { logger, shown } = recording()
+    logger.warn(text)
+    assert.deepEqual(shown(), [`1 warn ${kept}`])
+  }
 })
 
 test('secrets in URLs are not kept', () => {

@@ -150,7 +150,7 @@ test('unknown keys and tables are warnings that name the nearest key', () => {
   ])
 })
 
-test('no file content makes the reader throw', () => {
+test('no file content makes the reader throw', async () => {
   const key = fc.constantFrom(...Object.values(options).map((option) => option.key))
   const value = fc.constantFrom(
     '1',
@@ -168,7 +168,7 @@ test('no file content makes the reader throw', () => {
     fc.string(),
     fc.tuple(key, value).map(([k, v]) => `${k} = ${v}`),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(line, { maxLength: 5 }), (lines) => {
       assert.ok(['options', 'error'].includes(resolve(lines.join('\n')).kind))
     }),

@@ -180,7 +180,7 @@ function emptyFile(): string {
   return ''
 }
 
-test('no command line makes the parser throw', () => {
+test('no command line makes the parser throw', async () => {
   const flags = Object.values(options).map((option) => option.flag)
   const word = fc.oneof(
     fc.string(),
@@ -190,7 +190,7 @@ test('no command line makes the parser throw', () => {
       .map(([dashes, flag, value]) => `${dashes}${flag}=${value}`),
     fc.constantFrom(...flags).map((flag) => `--${flag}`),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word, { maxLength: 6 }), (argv) => {
       const resolution = resolveOptions(options, { program: 'nsqd', argv, readFile: emptyFile })
       assert.ok(['options', 'help', 'version', 'error'].includes(resolution.kind))

@@ -141,7 +141,7 @@ test('the file may have a byte order mark or be UTF-16', (t) => {
   }
 })
 
-test('address lists split between addresses only', () => {
+test('address lists split between addresses only', async () => {
   const address = fc.constantFrom(
     'a:1',
     '[::1]:2',
@@ -149,7 +149,7 @@ test('address lists split between addresses only', () => {
     'http://u:p,w@h:3',
     'https://h/a,b',
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(address, { minLength: 1 }), fc.constantFrom(',', ', '), (list, comma) => {
       assert.deepEqual(splitAddresses(list.join(comma)), list)
     }),

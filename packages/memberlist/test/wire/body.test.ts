@@ -21,7 +21,7 @@ const port = fc.nat(0xffff)
 const uint32 = fc.nat(0xffff_ffff)
 const PLAIN = { noNullPrototype: true }
 
-void test('bodies round-trip', () => {
+void test('bodies round-trip', async () => {
   const alive = fc.record(
     {
       addr: bytes(16),
@@ -33,7 +33,7 @@ void test('bodies round-trip', () => {
     },
     PLAIN,
   )
-  fc.assert(
+  await fc.assert(
     fc.property(alive, (value) =>
       assert.deepEqual(aliveBody.decode(aliveBody.encode(value)), value),
     ),
@@ -51,7 +51,7 @@ void test('bodies round-trip', () => {
     },
     PLAIN,
   )
-  fc.assert(
+  await fc.assert(
     fc.property(indirect, (value) => {
       assert.deepEqual(indirectPingBody.decode(indirectPingBody.encode(value)), value)
     }),
@@ -64,7 +64,7 @@ void test('bodies round-trip', () => {
     },
     PLAIN,
   )
-  fc.assert(
+  await fc.assert(
     fc.property(header, (value) => {
       assert.deepEqual(pushPullHeaderBody.decode(pushPullHeaderBody.encode(value)), value)
     }),

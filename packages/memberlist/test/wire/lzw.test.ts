@@ -13,10 +13,10 @@ void test('empty and one-byte inputs have the expected encoding', () => {
   assert.deepEqual(deflateLzw(Buffer.from('A')), hex('00 83 04 04'))
 })
 
-void test('compression round-trips', () => {
+void test('compression round-trips', async () => {
   const few = fc.uint8Array({ minLength: 0, maxLength: 3_000, max: 3 })
   const any = fc.uint8Array({ minLength: 0, maxLength: 3_000 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(few, any), fc.integer({ min: 1, max: 12 }), (bytes, times) => {
       // Long enough for the table of codes to be full several times.
       const text = Buffer.concat(Array<Uint8Array>(times).fill(bytes))

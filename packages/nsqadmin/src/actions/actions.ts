@@ -3,42 +3,24 @@
 
 import os from 'node:os'
 
-import { type PartialResult, type NodeResult, UpstreamError, warningMessage } from '@tsq/admin'
+import { type NodeResult, UpstreamError, warningMessage } from '@tsq/admin'
 import { AdminError } from '@tsq/admin/api'
+import type { Outcome } from '@tsq/admin/changes'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 
 import type { ActionResult } from '../api.ts'
 import type { Identity } from '../auth/gatekeeper.ts'
-import type { Audit } from './audit.ts'
+import { type Audit, REFUSED } from './audit.ts'
 import type { Notifier } from './notifier.ts'
+import type { Action, Plan } from './plan.ts'
 
-/** A user's action, named as in nsqadmin's notifications. */
-export interface Action {
-  readonly name: string
-  readonly topic: string
-  readonly channel?: string | undefined
-  readonly node?: string | undefined
-  /**
-   * Whether the notification is sent even if the action fails, as nsqadmin 1.3.0 does for pausing, unpausing and
-   * emptying.
-   */
-  readonly notifiesOnFailure?: boolean
-  /** An action to notify first: the creation of the topic that a new channel needs. */
-  readonly notifyFirst?: Action
-  /** Details for the audit log. */
-  readonly detail?: string
-  /** An action that NSQ's nsqadmin lacks, such as a publish. It is audited but not notified. */
-  readonly isPrivate?: boolean
-}
+const MAX_PATH_LENGTH = 256
 
 /** The user who performs an action, and their request. */
 export interface Actor {
   readonly request: HttpRequest
   readonly identity: Identity
 }
-
-/** Executes an action on every server concerned. */
-export type Work = () => Promise<PartialResult<readonly NodeResult[]>>
 
 export class Actions {
   readonly #audit: Audit
@@ -60,17 +42,17 @@ export class Actions {
   }
 
   /** @throws {HttpError} 404 `TOPIC_NOT_FOUND`, 502 `UPSTREAM_ERROR: …` */
-  async run(actor: Actor, action: Action, work: Work): Promise<ActionResult> {
+  async run(actor: Actor, plan: Plan): Promise<ActionResult> {
+    const { action } = plan
     try {
-      const { value, warnings } = await work()
+      const { value, warnings, outcome, fields } = await plan.apply()
       const message = warningMessage(warnings)
-      const results = withoutRepeats(value)
-      this.#record(actor, action, message === '', message)
+      this.#record(actor, action, outcome, message)
       this.#notify(actor, action)
-      return { message, results }
+      return { message, results: withoutRepeats(value), outcome, ...fields }
     } catch (error) {
       const failure = asHttpError(error)
-      this.#record(actor, action, false, failure.message)
+      this.#record(actor, action, failureOutcome(failure), failure.message)
       if (action.notifiesOnFailure === true) this.#notify(actor, action)
       throw failure
     } finally {
@@ -78,7 +60,23 @@ export class Actions {
     }
   }
 
-  #record({ request, identity }: Actor, action: Action, ok: boolean, message: string): void {
+  /** Records a request that the user was not allowed to make. Its body has not been read. */
+  refused({ request, identity }: Actor, error: HttpError): void {
+    const target = request.url.split('?')[0]!.slice(0, MAX_PATH_LENGTH)
+    this.#audit.add({
+      time: Date.now(),
+      user: identity.user,
+      remote: request.peer,
+      action: REFUSED,
+      ok: false,
+      message: `${request.raw.method} ${target}: ${error.message}`,
+      detail: `${request.raw.method} ${target}`,
+      outcome: failureOutcome(error),
+    })
+  }
+
+  #record({ request, identity }: Actor, action: Action, outcome: Outcome, message: string): void {
+    const ok = outcome.status === 'done' || outcome.status === 'unchanged'
     if (ok) this.#done += 1
     else this.#failed += 1
     const { name, topic, channel, node, detail = '' } = action
@@ -92,6 +90,8 @@ export class Actions {
       ...(node === undefined ? {} : { node }),
       ok,
       message: [detail, message].filter((text) => text !== '').join(': '),
+      ...(detail !== '' && { detail }),
+      outcome,
     })
   }
 
@@ -113,6 +113,13 @@ export class Actions {
       via: os.hostname(),
     })
   }
+}
+
+/** The summary is the error as the API sends it. The web UI has the sentence for its code. */
+export function failureOutcome(error: Error): Outcome {
+  const detail = error instanceof HttpError ? error.detail : undefined
+  const summary = detail === undefined ? error.message : `${error.message}: ${detail}`
+  return { status: 'failed', summary, notes: [], gaps: [] }
 }
 
 const STATUSES: Partial<Record<AdminError['code'], number>> = {

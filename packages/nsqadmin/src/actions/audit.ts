@@ -1,4 +1,4 @@
-import { appendFile, open } from 'node:fs/promises'
+import { appendFile, open, stat } from 'node:fs/promises'
 
 import type { Logger } from '@tsq/daemon'
 
@@ -8,6 +8,13 @@ import type { AuditEntry } from '../api.ts'
 const MAX_ENTRIES = 1_000
 /** How many lines may wait to be written; more are dropped and counted. */
 const MAX_WAITING = 1_000
+
+/** The action of an entry for a request that the user was not allowed to make. */
+export const REFUSED = 'refused'
+/** Any viewer can cause refusals, and must not be able to push the actions out of memory. */
+const MAX_REFUSALS = 100
+/** How much of the file's end is read at the start. */
+const MAX_LOADED_BYTES = 8 * 1024 * 1024
 
 /** Records who did what, and the result. */
 export class Audit {
@@ -35,14 +42,22 @@ export class Audit {
     return this.#lost
   }
 
-  /** Checks that the file can be appended to. @throws the error of the file system. */
+  /** Checks that the file can be appended to, and loads its last entries. @throws the error of the file system. */
   async open(): Promise<void> {
-    if (this.#file !== '') await appendFile(this.#file, '', { mode: 0o600 })
+    if (this.#file === '') return
+    await appendFile(this.#file, '', { mode: 0o600 })
+    try {
+      for (const entry of await lastEntries(this.#file)) this.#keep(entry)
+    } catch (error) {
+      // The file may be open for writing only.
+      this.#logger.warn(`cannot read the earlier entries of audit log ${this.#file}`, {
+        err: error,
+      })
+    }
   }
 
   add(entry: AuditEntry): void {
-    this.#entries.push(entry)
-    if (this.#entries.length > MAX_ENTRIES) this.#entries.shift()
+    this.#keep(entry)
     const { action, user, ok } = entry
     const where = [entry.topic, entry.channel, entry.node].filter((one) => one !== undefined)
     const who = user === '' ? entry.remote : `${user} (${entry.remote})`
@@ -63,6 +78,14 @@ export class Audit {
     await this.#writing
   }
 
+  #keep(entry: AuditEntry): void {
+    const entries = this.#entries
+    entries.push(entry)
+    if (isRefusal(entry) && entries.filter(isRefusal).length > MAX_REFUSALS)
+      entries.splice(entries.findIndex(isRefusal), 1)
+    if (entries.length > MAX_ENTRIES) entries.shift()
+  }
+
   async #write(): Promise<void> {
     while (this.#waiting.length > 0) {
       const lines = this.#waiting
@@ -75,6 +98,37 @@ export class Audit {
         this.#logger.error(`cannot write audit log ${this.#file}`, { err: error })
       }
     }
+  }
+}
+
+function isRefusal({ action }: AuditEntry): boolean {
+  return action === REFUSED
+}
+
+/** Oldest first. A pipe or device has none. */
+async function lastEntries(file: string): Promise<AuditEntry[]> {
+  const stats = await stat(file)
+  if (!stats.isFile()) return []
+  const length = Math.min(stats.size, MAX_LOADED_BYTES)
+  await using handle = await open(file, 'r')
+  const { buffer, bytesRead } = await handle.read(
+    Buffer.alloc(length),
+    0,
+    length,
+    stats.size - length,
+  )
+  return buffer.toString('utf8', 0, bytesRead).split('\n').flatMap(entryIn)
+}
+
+/** Empty for a line that is cut off, or that another program has written. */
+function entryIn(line: string): AuditEntry[] {
+  try {
+    const entry = JSON.parse(line) as AuditEntry
+    const { time, user, remote, action, message } = entry
+    const hasTexts = [user, remote, action, message].every((text) => typeof text === 'string')
+    return hasTexts && Number.isFinite(time) ? [entry] : []
+  } catch {
+    return []
   }
 }
 

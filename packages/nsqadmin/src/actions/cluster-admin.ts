@@ -4,6 +4,7 @@ import {
   type PartialResult,
   type ClusterInfo,
   departedWarnings,
+  departureAges,
   httpAddressOf,
   missedNodes,
   type NodeResult,
@@ -31,6 +32,16 @@ export async function notReached(
   topic?: string,
 ): Promise<readonly string[]> {
   return isReplicated(sampler) ? [] : departedWarnings(transportOf(cluster, sampler), repair, topic)
+}
+
+/** How long ago each node has left discovery; undefined if no nsqlookupd has answered. Only without NATS. */
+export async function departures(
+  cluster: ClusterInfo,
+  sampler: Sampler,
+): Promise<ReadonlyMap<string, number> | undefined> {
+  if (isReplicated(sampler)) return new Map()
+  const { ages, failed } = await departureAges(transportOf(cluster, sampler), cluster.lookupds)
+  return failed.length === 0 ? ages : undefined
 }
 
 function isReplicated(sampler: Sampler): boolean {
@@ -68,23 +79,27 @@ async function missedIn(cluster: ClusterInfo, sampler: Sampler): Promise<NodeFai
   return missed.filter(({ node }) => !listed.has(node))
 }
 
+/** Whether the nodes have said that they lack a topic or channel. */
+export function isAbsence(error: unknown): error is AdminError & { result: AdminResult } {
+  if (!(error instanceof AdminError) || error.result === undefined) return false
+  return error.code === 'TOPIC_NOT_FOUND' || error.code === 'CHANNEL_NOT_FOUND'
+}
+
 /** As in NSQ's nsqadmin, a name that is missing on the nodes is a warning for each of them, not an error. */
 export async function orAbsent<T>(work: Promise<AdminResult<T>>): Promise<AdminResult<T>> {
   try {
     return await work
   } catch (error) {
-    if (!(error instanceof AdminError) || error.result === undefined) throw error
-    if (error.code !== 'TOPIC_NOT_FOUND' && error.code !== 'CHANNEL_NOT_FOUND') throw error
+    if (!isAbsence(error)) throw error
     return { ...error.result, nodes: [] }
   }
 }
 
 /** @param counts the numbers to report for a node that succeeded. */
-export async function nodeResults<T extends object>(
-  work: Promise<AdminResult<T>>,
-  counts?: (node: T) => Pick<NodeResult, 'count' | 'skipped'>,
-): Promise<PartialResult<NodeResult[]>> {
-  const result = await orAbsent(work)
+export function nodeResults<Result extends AdminResult>(
+  result: Result,
+  counts?: (node: Result['nodes'][number]) => Pick<NodeResult, 'count' | 'skipped'>,
+): PartialResult<NodeResult[]> {
   const done = result.nodes.map((one): NodeResult => ({
     node: one.node,
     kind: 'nsqd',

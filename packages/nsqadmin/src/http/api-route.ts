@@ -1,8 +1,8 @@
 // Builds API routes that check the caller's role first.
 
-import type { HttpMethod, HttpRequest, Route } from '@tsq/daemon'
+import type { HttpRequest, Route } from '@tsq/daemon'
 
-import { type Actor, asHttpError } from '../actions/actions.ts'
+import { asHttpError } from '../actions/actions.ts'
 import type { Role } from '../api.ts'
 import type { Gatekeeper } from '../auth/gatekeeper.ts'
 
@@ -24,21 +24,5 @@ export function readRoute(
         throw asHttpError(error)
       }
     },
-  }
-}
-
-/** A route that changes the cluster. It also checks `--read-only` and the CSRF token. */
-export function changeRoute(
-  gatekeeper: Gatekeeper,
-  method: HttpMethod,
-  path: string,
-  role: Role,
-  change: (actor: Actor) => Promise<object>,
-): Route {
-  return {
-    method,
-    path,
-    guard: (request) => void gatekeeper.mayChange(request, role),
-    handle: (request) => change({ request, identity: gatekeeper.identify(request) }),
   }
 }

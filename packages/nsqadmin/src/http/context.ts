@@ -11,14 +11,11 @@ export interface WriteContext {
   readonly admin: Admin
   readonly gatekeeper: Gatekeeper
   readonly actions: Actions
+  readonly sampler: Sampler
 }
 
 /** A topic, or a channel of it. */
 export interface Target {
   readonly topic: string
   readonly channel: string | undefined
-}
-
-export interface QueueContext extends WriteContext {
-  readonly sampler: Sampler
 }

@@ -1,4 +1,4 @@
-import { HttpError, type HttpRequest, isSelectorName } from '@tsq/daemon'
+import { bodyText, HttpError, type HttpRequest, isSelectorName } from '@tsq/daemon'
 import { type ChannelName, parseChannelName, parseTopicName, type TopicName } from '@tsq/protocol'
 import { parseCount, typographyHint } from '@tsq/protocol/values'
 
@@ -38,13 +38,14 @@ export function integerParam(
 /** The JSON object of a body. @throws {HttpError} 400 with the reason */
 export function jsonBody(body: Buffer): Readonly<Record<string, unknown>> {
   if (body.length === 0) throw HttpError.withoutCode(400, 'EOF')
+  const text = bodyText(body)
   let value: unknown
   try {
-    value = JSON.parse(body.toString())
+    value = JSON.parse(text)
   } catch (error) {
     // The rest of the parser's message quotes the body, which may hold a password.
     const reason = (error as Error).message.replace(/(?:^|, )(?:\.\.\.)?".*/s, '') || 'invalid JSON'
-    throw HttpError.withoutCode(400, `${reason}${typographyHint(body.toString())}`)
+    throw HttpError.withoutCode(400, `${reason}${typographyHint(text)}`)
   }
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
     return value as Readonly<Record<string, unknown>>
@@ -85,7 +86,7 @@ export function refuseSelectors(request: HttpRequest, knownInBody: readonly stri
         ([name, value]) => isSelectorName(name) && value !== request.params[name],
       ),
     )
-  const text = request.body.toString().trimStart()
+  const text = bodyText(request.body).trimStart()
   const body = text.startsWith('{')
     ? jsonBody(request.body)
     : Object.fromEntries(new URLSearchParams(text))

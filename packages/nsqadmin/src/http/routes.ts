@@ -5,6 +5,7 @@ import type { Services } from '../services.ts'
 import { auditRoutes } from './admin/audit-routes.ts'
 import { bulkRoutes } from './manage/bulk-routes.ts'
 import { cancelRoutes } from './messages/cancel-routes.ts'
+import { PREVIEW_PREFIX } from './change-route.ts'
 import { configRoutes } from './admin/config-routes.ts'
 import { deadRoutes } from './messages/dead-routes.ts'
 import { eventsRoutes } from './stats/events-routes.ts'
@@ -29,7 +30,7 @@ import { writeRoutes } from './manage/write-routes.ts'
 export function nsqadminRoutes(admin: Services): Route[] {
   const { options, settings, cluster, gatekeeper, actions, sampler, history, logger } = admin
   const { basePath, configFrom } = settings
-  const writes = { cluster, admin: clusterAdmin(cluster, sampler), gatekeeper, actions }
+  const writes = { cluster, admin: clusterAdmin(cluster, sampler), gatekeeper, actions, sampler }
   const routes: Route[] = [
     { method: 'GET', path: '/ping', plain: true, quiet: true, handle: () => 'OK' },
     ...probeRoutes(),
@@ -49,12 +50,12 @@ export function nsqadminRoutes(admin: Services): Route[] {
       },
     }),
     ...readRoutes(cluster, gatekeeper),
-    ...writeRoutes(writes, sampler),
+    ...writeRoutes(writes),
     ...bulkRoutes(writes),
     ...publishRoutes(writes),
     ...cancelRoutes(writes),
-    ...jobRoutes({ ...writes, sampler }),
-    ...queueRoutes({ ...writes, sampler }),
+    ...jobRoutes(writes),
+    ...queueRoutes(writes),
     ...settingsRoutes(writes),
     ...replayRoutes(writes),
     ...deadRoutes(writes),
@@ -63,6 +64,7 @@ export function nsqadminRoutes(admin: Services): Route[] {
     ...peekRoutes(cluster, sampler, gatekeeper),
     ...tailRoutes({
       cluster,
+      sampler,
       gatekeeper,
       audit: admin.audit,
       tails: admin.tails,
@@ -82,7 +84,10 @@ export function nsqadminRoutes(admin: Services): Route[] {
   return routes
     .map((route) =>
       /^\/(?:api|config)\//.test(route.path)
-        ? ignored.watch(route, INPUTS[`${route.method} ${route.path}`] ?? {})
+        ? ignored.watch(
+            route,
+            INPUTS[`${route.method} ${route.path.replace(PREVIEW_PREFIX, '/api/')}`] ?? {},
+          )
         : route,
     )
     .map((route) => ({ ...route, path: below(basePath, route.path) }))

@@ -12,7 +12,7 @@ import { nodeReports } from './warnings.ts'
 type Sample = Pick<Sampler, 'state' | 'sampledAt' | 'nodes' | 'problems'>
 type QueueName = Pick<QueueRow, 'topic' | 'channel'>
 
-/** @param departed warnings about nodes that have left discovery, which the sampler soon forgets. */
+/** @param departed warnings about nodes that have left discovery. */
 export function queueSummaries(sample: Sample, departed: readonly string[]): QueueSummaries {
   const reports = nodeReports(sample)
   const missed = missedNodes(reports.map(({ replication }) => replication))
@@ -41,6 +41,25 @@ export function queueSummaries(sample: Sample, departed: readonly string[]): Que
     }
   })
   return { queues, sampled_at: sample.sampledAt, message: warningMessage([...gaps, ...leaderless]) }
+}
+
+/** Whether the channel is a queue's; without a channel, whether the topic has such a one. */
+export function isQueue(
+  { nodes }: Pick<Sample, 'nodes'>,
+  topic: string,
+  channel?: string,
+): boolean {
+  return nodes
+    .flatMap(({ topics }) => topics.report?.topics.get(topic)?.channels ?? [])
+    .some(({ name, isDeclared }) => isDeclared === true && name === (channel ?? name))
+}
+
+/** Marks a channel that is a queue's, so that its changes speak of jobs. */
+export function withKind<
+  T extends { readonly topic: string; readonly channel?: string | undefined },
+>(sample: Pick<Sample, 'nodes'>, target: T): T & { readonly isQueue: boolean } {
+  const { topic, channel } = target
+  return { ...target, isQueue: channel !== undefined && isQueue(sample, topic, channel) }
 }
 
 /** Includes the last report of a node that no longer responds, so that its queues stay listed. */

@@ -24,9 +24,11 @@ import { NodeTopics } from './node-topics.ts'
 const NODES_AT_A_TIME = 32
 /** How often the nsqlookupds are polled for nodes and topics. */
 const DISCOVERY_MS = 30_000
+/** While a node is missing, so that its return is soon seen. */
+const DISCOVERY_WHILE_MISSING_MS = 5_000
 /**
- * nsqlookupd drops a dead node at once. It is still polled until at least the next discovery, so that users see a
- * failure rather than one node fewer.
+ * nsqlookupd drops a dead node at once. The node stays here for as long as discovery remembers it. NSQ's nsqlookupd
+ * remembers none, so it also stays for this long, and users see a failure rather than one node fewer.
  */
 const MISSING_NODE_TTL_MS = 1.5 * DISCOVERY_MS
 /** The delay of the sample after an action. */
@@ -62,6 +64,8 @@ interface SamplerOptions {
   readonly history: History
   readonly intervalMs: number
   readonly logger: Logger
+  /** How long ago each node has left discovery; undefined if that is unknown. */
+  readonly departures: () => Promise<ReadonlyMap<string, number> | undefined>
 }
 
 export class Sampler extends EventEmitter<SamplerEvents> {
@@ -71,6 +75,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
   /** Topics that an nsqlookupd knows, with or without nodes. */
   #registered: readonly string[] = []
   readonly #failing = new Map<string, Failing>()
+  #departed: ReadonlyMap<string, number> = new Map()
   #lookupProblems: readonly NodeProblem[] = []
   #discoveredAt = Number.NEGATIVE_INFINITY
   #sampledAt = 0
@@ -113,6 +118,11 @@ export class Sampler extends EventEmitter<SamplerEvents> {
       .filter(({ address }) => !this.#failing.has(address))
       .filter(({ topics }) => topics.report?.topics.get(topic)?.unlisted === true)
       .map(({ info }) => info)
+  }
+
+  /** When each node has left, in milliseconds since 1970, for those that discovery remembers. */
+  get departed(): ReadonlyMap<string, number> {
+    return this.#departed
   }
 
   get registeredTopics(): readonly string[] {
@@ -197,7 +207,9 @@ export class Sampler extends EventEmitter<SamplerEvents> {
 
   async #sample(): Promise<void> {
     try {
-      if (performance.now() - this.#discoveredAt >= DISCOVERY_MS) await this.#discover()
+      const isMissing = this.#failing.size + this.#departed.size > 0
+      const intervalMs = isMissing ? DISCOVERY_WHILE_MISSING_MS : DISCOVERY_MS
+      if (performance.now() - this.#discoveredAt >= intervalMs) await this.#discover()
       await this.#sampleNodes()
     } catch (error) {
       // An unexpected response must not crash the process; the next sample may succeed.
@@ -211,9 +223,12 @@ export class Sampler extends EventEmitter<SamplerEvents> {
   async #discover(): Promise<void> {
     const { cluster } = this.#options
     this.#discoveredAt = performance.now()
-    const results = await Promise.allSettled([cluster.nodes(), cluster.topics()])
+    const [results, ages] = await Promise.all([
+      Promise.allSettled([cluster.nodes(), cluster.topics()]),
+      this.#options.departures(),
+    ])
     const [nodes, topics] = results
-    if (nodes.status === 'fulfilled') this.#updateNodes(nodes.value.value)
+    if (nodes.status === 'fulfilled') this.#updateNodes(nodes.value.value, ages)
     // The last known nodes are better than none.
     else if (!(nodes.reason instanceof UpstreamError)) throw nodes.reason
     if (topics.status === 'fulfilled')
@@ -221,7 +236,16 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     this.#recordLookupErrors(results.flatMap(failuresOf))
   }
 
-  #updateNodes(found: readonly NodeInfo[]): void {
+  #updateNodes(found: readonly NodeInfo[], ages: ReadonlyMap<string, number> | undefined): void {
+    const departedBefore = this.#departed
+    const listed = new Set(found.map(httpAddressOf))
+    const departed = ages
+      ? Array.from(ages, ([node, ms]) => [node, Date.now() - ms] as const)
+      : [...departedBefore]
+    // A node may have lost only one of its nsqlookupds.
+    this.#departed = new Map(departed.filter(([node]) => !listed.has(node)))
+    // One that has returned need not wait for the end of its backoff.
+    for (const node of departedBefore.keys()) if (listed.has(node)) this.#failing.delete(node)
     const foundAt = performance.now()
     const known = new Map(this.#nodes.map((node) => [node.address, node]))
     const nodes = found
@@ -233,9 +257,11 @@ export class Sampler extends EventEmitter<SamplerEvents> {
         return { info, address, topics, foundAt }
       })
     // Without nsqlookupd the nodes describe themselves, and one that doesn't respond is still there.
-    const missing = [...known.values()].filter(
-      (node) => !this.#options.cluster.hasLookupds || foundAt - node.foundAt < MISSING_NODE_TTL_MS,
-    )
+    const missing = [...known.values()].filter((node) => {
+      if (!this.#options.cluster.hasLookupds || this.#departed.has(node.address)) return true
+      const isForgotten = departedBefore.has(node.address)
+      return !isForgotten && foundAt - node.foundAt < MISSING_NODE_TTL_MS
+    })
     this.#nodes = [...nodes, ...missing]
     const addresses = new Set(this.#nodes.map(({ address }) => address))
     for (const address of this.#failing.keys()) {

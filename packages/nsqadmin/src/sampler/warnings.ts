@@ -20,6 +20,17 @@ const MAX_WARNINGS = 50
 /** Samples with timeouts and no finished message before a warning. One could be a single slow message. */
 const STALLED_SAMPLES = 2
 
+/** Within their level these come first, because work is not getting done. */
+const URGENT: readonly Finding['code'][] = [
+  'DELIVERY_STALLED',
+  'CONSUMERS_STALLED',
+  'FALLING_BEHIND',
+  'ORDER_BOTTLENECK',
+  'PUBLISHES_REFUSED',
+  'MESSAGES_DISCARDED',
+  'DEAD_LETTERS',
+]
+
 export function warnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>): Warning[] {
   const reports = nodeReports(sampler)
   const queues = queuesOf(
@@ -40,8 +51,12 @@ export function warnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>)
   return warningsOf([...findings, ...logged])
 }
 
+function rankOf({ code }: Finding): number {
+  return URGENT.includes(code) ? URGENT.indexOf(code) : URGENT.length
+}
+
 export function warningsOf(findings: readonly Finding[]): Warning[] {
-  const sorted = bySeverity(findings)
+  const sorted = bySeverity(findings.toSorted((a, b) => rankOf(a) - rankOf(b)))
   const shown = sorted.slice(0, MAX_WARNINGS)
   const left = sorted[MAX_WARNINGS]
   if (left !== undefined) {

@@ -5,7 +5,7 @@ import { suite, test, type TestContext } from 'node:test'
 
 import { until } from '@tsq/testing'
 
-import { startServer, tempFolder, startWithCluster } from '../support/admin.ts'
+import { NOBODY, startServer, tempFolder, startWithCluster } from '../support/admin.ts'
 import { topicName } from '../support/fake-cluster.ts'
 
 const TOPIC = encodeURIComponent(topicName(0))
@@ -87,7 +87,7 @@ void suite('actions', () => {
   })
 
   void test('are not delayed or failed by an endpoint that is down', async (t) => {
-    const { admin } = await startWithCluster(t, { notificationHttpEndpoint: 'http://127.0.0.1:1/' })
+    const { admin } = await startWithCluster(t, { notificationHttpEndpoint: `http://${NOBODY}/` })
     for (let i = 0; i < 5; i++) {
       assert.equal(
         (await admin.request(`POST /api/topics/${TOPIC}`, { action: 'pause' })).status,
@@ -95,7 +95,7 @@ void suite('actions', () => {
       )
     }
     await until('the failures', () => admin.admin.notifier.lost === 5)
-    assert.match(admin.lines.join(''), /failed to notify 127\.0\.0\.1:1 of pause_topic/)
+    assert.match(admin.lines.join(''), new RegExp(`failed to notify ${NOBODY} of pause_topic`))
     assert.equal((await admin.request('GET /ping')).text, 'OK')
   })
 
@@ -120,6 +120,18 @@ void suite('actions', () => {
     assert.deepEqual(
       lines.map((line) => (JSON.parse(line) as Record<string, unknown>)['action']),
       ['pause_topic', 'delete_topic'],
+    )
+  })
+
+  void test('that a role does not allow are audited too, also after a restart', async (t) => {
+    const options = { auditLog: path.join(tempFolder(t), 'audit.log'), adminUsers: ['bob'] }
+    const { admin } = await startWithCluster(t, options)
+    await admin.request('DELETE /api/topics/orders', undefined, { 'x-forwarded-user': 'vic' })
+    await admin.admin.close()
+    const { admin: restarted } = await startWithCluster(t, options)
+    assert.deepEqual(
+      restarted.admin.audit.entries.map(({ user, action, message }) => [user, action, message]),
+      [['vic', 'refused', 'DELETE /api/topics/orders: FORBIDDEN']],
     )
   })
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { suite, test, type TestContext } from 'node:test'
 
 import type { AuditEntry, DeadLetters, DeadResult } from '../../src/api.ts'
-import { startWithCluster } from '../support/admin.ts'
+import { NOBODY, startWithCluster } from '../support/admin.ts'
 import { topicName } from '../support/fake-cluster.ts'
 
 const TARGET = { topic: topicName(0), channel: 'channel-0' }
@@ -81,7 +81,7 @@ void suite('dead letters', () => {
 
   void test('are never requested from an address that is not a node of the topic', async (t) => {
     const { admin, queriesTo } = await withDeadLetters(t)
-    const letters = [{ node: '127.0.0.1:1', id: ID }]
+    const letters = [{ node: NOBODY, id: ID }]
     const request = { ...TARGET, action: 'return', letters }
     assert.deepEqual(await admin.outcome('POST /api/dead', request), [404, 'NODE_NOT_FOUND'])
     assert.deepEqual(queriesTo('/dead/'), [])

@@ -81,7 +81,7 @@ void suite('settings', () => {
     const { admin, writes, audit } = await startTsqCluster(t)
     const { json } = await admin.request(`PUT ${SETTINGS}`, { max_attempts: '5', ttl: null })
     assert.deepEqual([json['message'], (json['results'] as unknown[]).length], ['', 2])
-    const [first, ...others] = writes().filter((line) => !line.endsWith('dry_run=true'))
+    const [first, ...others] = writes().filter((line) => !/^GET|dry_run=true$/.test(line))
     assert.ok(first!.startsWith(`PUT /topic/settings?topic=${TOPIC}&cluster=true&request_id=`))
     assert.deepEqual(others, [first])
     const { action, topic, ok, message } = await audit()

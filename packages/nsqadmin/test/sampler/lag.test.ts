@@ -159,3 +159,12 @@ testAdvice('OLDER_VERSION.upgrade', async (follow) => {
     () => (info.out_of_date = false),
   )
 })
+
+void test('a channel that falls behind comes before other findings of its level', () => {
+  const trivia = finding('OLDER_VERSION', { cause: 'old', advice: 'upgrade' })
+  const behind = { ...trivia, code: 'FALLING_BEHIND', cause: 'behind' } as const
+  assert.deepEqual(
+    warningsOf([trivia, behind]).map(({ text }) => text),
+    ['behind', 'old'],
+  )
+})

@@ -4,10 +4,13 @@ import type { AddressInfo } from 'node:net'
 import type { TestContext } from 'node:test'
 
 import { createLogger } from '@tsq/daemon'
-import { TempFolder } from '@tsq/testing'
+import { findFreePort, TempFolder } from '@tsq/testing'
 
 import { Nsqadmin, type NsqadminOptions } from '../../src/index.ts'
 import { FakeCluster, type FakeClusterOptions } from './fake-cluster.ts'
+
+/** A reserved address on which nothing listens. */
+export const NOBODY = `127.0.0.1:${await findFreePort()}`
 
 export interface TestResponse {
   readonly status: number

@@ -1,8 +1,8 @@
-import { useQuery, useQueryClient } from '@tanstack/react-query'
+import { useQuery } from '@tanstack/react-query'
 import { useEffect } from 'react'
 import { Notice } from '@tsq/ui'
 
-import { ApiFailure } from './api/client.ts'
+import { ApiFailure, onLoginDoubt } from './api/client.ts'
 import { sessionQuery } from './api/queries.ts'
 import { Page } from './components/layout/page.tsx'
 import { Shell } from './components/layout/shell.tsx'
@@ -22,22 +22,23 @@ import { TopicPage } from './pages/topic.tsx'
 import { TopicsPage } from './pages/topics.tsx'
 import { ConfirmProvider } from './state/confirm.tsx'
 import { useRoute } from './state/location.ts'
+import { LoginScope } from './state/login-scope.tsx'
 import { RefreshProvider } from './state/refresh.tsx'
-import { SessionContext } from './state/session.tsx'
 
 export function App() {
-  const session = useQuery(sessionQuery)
-  useLoginAgain()
-  if (session.data === undefined) {
-    return session.error === null ? undefined : (
+  const { data: session, error, refetch } = useQuery(sessionQuery)
+  useEffect(() => onLoginDoubt(() => void refetch()), [refetch])
+  // A proxy that refuses the session has ended the login.
+  if (session === undefined || (error instanceof ApiFailure && error.isDenied)) {
+    return error === null ? undefined : (
       <main>
-        <Notice tone="bad">{errorText(session.error)}</Notice>
+        <Notice tone="bad">{errorText(error)}</Notice>
       </main>
     )
   }
-  if (session.data.mode === 'login' && session.data.role === undefined) return <LoginPage />
+  if (session.mode === 'login' && session.role === undefined) return <LoginPage />
   return (
-    <SessionContext value={session.data}>
+    <LoginScope session={session}>
       <RefreshProvider>
         <ConfirmProvider>
           <Shell>
@@ -45,22 +46,7 @@ export function App() {
           </Shell>
         </ConfirmProvider>
       </RefreshProvider>
-    </SessionContext>
-  )
-}
-
-/** Refetches the session after a 401 response, which leads to the login page. */
-function useLoginAgain(): void {
-  const queries = useQueryClient()
-  useEffect(
-    () =>
-      queries.getQueryCache().subscribe(({ type, query }) => {
-        if (type !== 'updated' || query.queryKey[0] === 'session') return
-        const { error } = query.state
-        if (!(error instanceof ApiFailure && error.status === 401)) return
-        if (queries.isFetching(sessionQuery) === 0) void queries.invalidateQueries(sessionQuery)
-      }),
-    [queries],
+    </LoginScope>
   )
 }
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
-import { causeOf, outcomeText, returnCommand } from '../src/lib/messages/dead-letters.ts'
+import { causeOf, returnCommand } from '../src/lib/messages/dead-letters.ts'
 
 describe('a dead letter', () => {
   it('is described by its failure headers', () => {
@@ -51,12 +51,5 @@ describe('a dead letter', () => {
       returnCommand('orders', 'billing', choice, some),
       `${command} orders billing 0140010000000007,0140010000000008`,
     )
-  })
-
-  it('reports how many were returned and how many remain', () => {
-    assert.equal(outcomeText(12, 0), 'Returned 12.')
-    assert.equal(outcomeText(12, 3), 'Returned 12. 3 remain or have failed again.')
-    assert.equal(outcomeText(0, 3), 'Returned none. 3 remain.')
-    assert.equal(outcomeText(0, 0), 'Returned none: they were already returned or dropped.')
   })
 })

@@ -25,7 +25,9 @@ describe('display texts', () => {
   })
 
   it("explain nsqadmin's error codes", () => {
-    assert.match(explain('INVALID_TOPIC'), /^Invalid topic name\. Names have up to 64/)
+    assert.match(explain('INVALID_TOPIC'), /^Invalid topic name\. Use up to 64/)
+    for (const code of ['BAD_LOGIN', 'FORBIDDEN', 'TOPIC_HAS_NO_CHANNEL on a:1: a tail would'])
+      assert.match(explain(code), /^[^_]+\. [^_]+\.$/)
     assert.equal(explain('toString'), 'toString')
     assert.equal(explain('something else'), 'something else')
   })
@@ -43,7 +45,11 @@ describe('display texts', () => {
   it('explain a known refusal', () => {
     assert.match(explain(`WARNING: ${refusal('CHANNEL_FULL')}`), /^b:1: .* max_depth=0/)
     assert.equal(explain(refusal('toString')), refusal('toString'))
-    assert.equal(explain(refusal('EXITING')), refusal('EXITING'))
+    assert.equal(
+      explain(`UPSTREAM_ERROR: ${refusal('MSG_EMPTY')}`),
+      'b:1: A message must have a body. Enter one.',
+    )
+    assert.match(explain(refusal('OF_A_LATER_RELEASE')), /refused this \(OF_A_LATER_RELEASE\)/)
   })
 
   it('give the reason for a connection error', () => {

@@ -31,7 +31,7 @@ export function parseUsers(tables: readonly ConfigTable[]): ReadonlyMap<string, 
   for (const [i, table] of tables.entries()) {
     const { name } = table
     if (typeof name !== 'string' || !NAME.test(name))
-      throw new Error(`user ${i + 1} needs a name of up to 64 letters, digits and "._@+-"`)
+      throw new Error(`user ${i + 1} ${nameProblem(name)}`)
     if (users.has(name)) throw new Error(`user "${name}" is defined twice`)
     try {
       users.set(name, parseUser(name, table))
@@ -40,6 +40,14 @@ export function parseUsers(tables: readonly ConfigTable[]): ReadonlyMap<string, 
     }
   }
   return users
+}
+
+function nameProblem(name: unknown): string {
+  const rule = 'needs a name of up to 64 letters, digits and "._@+-"'
+  // Such a name looks valid. It is not normalized, because a login must have the same bytes.
+  return typeof name === 'string' && NAME.test(name.normalize())
+    ? `${rule}; it has a combining accent, so write each accented letter as one character (NFC)`
+    : rule
 }
 
 function parseUser(name: string, table: ConfigTable): User {

@@ -28,7 +28,8 @@ import { DeclaredRecord, INITIAL, withInitial } from './declared-record.ts'
 import { areOfQueue, WHOLE_QUEUE } from './implied.ts'
 import { merge, type Scope, type Values, type Wanted } from './merge.ts'
 import { outsideWarning } from './outside-warning.ts'
-import { declareSchedules, type WantedSchedules } from './schedules.ts'
+import { renewSchedules } from './renewal.ts'
+import { declareSchedules, type ScheduleOwner, type WantedSchedules } from './schedules.ts'
 import { isForTopic, select } from './scopes.ts'
 import { isVersioned, SCHEDULES, versionOf, withVersion } from './versions.ts'
 import { widensFilter } from './widening.ts'
@@ -396,13 +397,24 @@ export class Declaration {
       for (const text of untrackedIdWarning(id ?? undefined, this.topic))
         this.warnings.push(`schedule ${name}: ${text}`)
     if (this.#version > 0) await this.#recordVersion([SCHEDULES])
-    await declareSchedules(schedules, this.#name, wanted, {
+    await declareSchedules(schedules, this.#name, wanted, this.#scheduleOwner)
+  }
+
+  /** For a repeat by a running worker. */
+  renewSchedules(schedules: Schedules, wanted: WantedSchedules): Promise<void> {
+    this.#earlier = this.#stored.values
+    return renewSchedules(schedules, this.#name, wanted, this.#scheduleOwner)
+  }
+
+  get #scheduleOwner(): ScheduleOwner {
+    return {
       warnings: this.warnings,
+      nowMs: () => this.#host.broker.clock.wallMs(),
       declared: () => this.#stored.values,
       record: (edit) => this.#record(edit),
       veto: () => this.#veto(SCHEDULES),
       onChanged: (text, replaces) => this.#report(SCHEDULES, { text, replaces }),
-    })
+    }
   }
 
   async #write(channel: ChannelName | undefined, plan: (topic: Topic) => Plan): Promise<void> {

@@ -5,24 +5,29 @@
 // change, with both the old and the new fingerprint of each, and afterwards. A declaration that is
 // interrupted in between therefore still owns every schedule, whichever definition it has.
 
-import { createHash } from 'node:crypto'
-
 import type { DeclaredValues } from '@tsq/broker'
-import type { Definition } from '@tsq/cluster/catalog'
 
 import { doubtsOf } from '../schedules/doubts.ts'
 import { ScheduleError } from '../schedules/error.ts'
-import { MAX_SCHEDULES } from '../schedules/limits.ts'
 import type { Schedules } from '../schedules/schedules.ts'
 import { wildcardWarning } from '../schedules/wildcards.ts'
+import {
+  disputesIn,
+  fingerprintOf,
+  isOwned,
+  namesIn,
+  withDispute,
+  withFingerprints,
+} from './schedule-record.ts'
 
-const PREFIX = 'schedule:'
-/** Between the fingerprints of a schedule that is being changed. */
-const SEPARATOR = ' '
+/** For at least this long after a declaration has deleted a schedule, a running worker can restore it. */
+const RESTORABLE_MS = 3_600_000
 
 /** The rest of a declaration. */
 export interface ScheduleOwner {
   readonly warnings: string[]
+  /** Unix ms. */
+  nowMs(): number
   declared(): DeclaredValues
   /** Stores the result of `edit`, which runs again if another node has changed the values. */
   record(edit: (declared: DeclaredValues) => DeclaredValues): Promise<void>
@@ -37,8 +42,21 @@ export type WantedSchedules = Readonly<Record<string, Readonly<Record<string, un
 /** Fingerprints by name; undefined for a schedule that is to be deleted. */
 type Goals = ReadonlyMap<string, string | undefined>
 
-export function hasSchedules(declared: DeclaredValues): boolean {
-  return Object.keys(declared).some((key) => key.startsWith(PREFIX))
+/**
+ * Refuses a declaration whose schedules cannot all be created, before it changes anything.
+ *
+ * @throws {ScheduleError}
+ */
+export async function checkSchedules(
+  schedules: Schedules,
+  topic: string,
+  wanted: WantedSchedules,
+  declared: DeclaredValues,
+): Promise<void> {
+  for (const [name, given] of Object.entries(wanted))
+    await schedules.check(name, { ...given, topic })
+  const omitted = namesIn(declared).filter((name) => !Object.hasOwn(wanted, name))
+  await schedules.checkRoom(Object.keys(wanted), omitted)
 }
 
 export async function declareSchedules(
@@ -51,8 +69,8 @@ export async function declareSchedules(
   const before = owner.declared()
   const goals = new Map<string, string | undefined>()
   const crons = new Map<string, string | undefined>()
-  for (const key of Object.keys(before))
-    if (key.startsWith(PREFIX)) goals.set(key.slice(PREFIX.length), undefined)
+  // Deletions come first, so that they make room.
+  for (const name of namesIn(before)) goals.set(name, undefined)
   for (const [name, given] of Object.entries(wanted)) {
     const definition = schedules.parse(name, { ...given, topic })
     goals.set(name, fingerprintOf(definition))
@@ -67,7 +85,7 @@ export async function declareSchedules(
     const present = new Map(
       [...goals.keys()].map((one) => [one, fingerprintOf(definitions.get(one))]),
     )
-    await owner.record((declared) => recorded(declared, present, goals, owner.veto() === undefined))
+    await owner.record((declared) => recorded(declared, present, goals, owner))
     return [...goals.keys()].filter((name) => present.get(name) !== goals.get(name))
   }
 
@@ -89,6 +107,8 @@ export async function declareSchedules(
         if (isWanted) await schedules.set({ name, topic }, { ...wanted[name], topic })
         else await schedules.delete({ name, topic })
       } catch (error) {
+        // An application must not start as if it had a schedule that does not exist.
+        if (current === undefined) throw error
         if (!(error instanceof ScheduleError) || error.code === 'INVALID_SCHEDULE') throw error
         warnings.push(`schedule ${name} is not changed: ${error.message}`)
         continue
@@ -107,34 +127,21 @@ function recorded(
   declared: DeclaredValues,
   present: Goals,
   goals: Goals,
-  mayChange: boolean,
+  owner: ScheduleOwner,
 ): DeclaredValues {
-  const values = new Map(Object.entries(declared))
-  let wantedCount = 0
+  const mayChange = owner.veto() === undefined
+  const nowMs = owner.nowMs()
+  let values = declared
+  for (const [name, { state, sinceMs }] of disputesIn(declared))
+    if (state === 'deleted' && nowMs - sinceMs > RESTORABLE_MS)
+      values = withDispute(values, name, undefined)
   for (const [name, goal] of goals) {
     const current = present.get(name)
     if (current !== goal && !(mayChange && isOwned(declared, name, current))) continue
-    // Further ones cannot be created, and would only enlarge the record.
-    if (goal !== undefined && ++wantedCount > MAX_SCHEDULES && current === undefined) continue
-    const fingerprints = [...new Set([current, goal])].filter((one) => one !== undefined)
-    if (fingerprints.length === 0) values.delete(PREFIX + name)
-    else values.set(PREFIX + name, fingerprints.join(SEPARATOR))
+    values = withFingerprints(values, name, [current, goal])
+    if (goal !== undefined && mayChange) values = withDispute(values, name, undefined)
+    else if (goal === undefined && current !== undefined)
+      values = withDispute(values, name, { state: 'deleted', sinceMs: nowMs })
   }
-  return Object.fromEntries(values)
-}
-
-/** Whether the schedule is missing, or is as a declaration of this channel has left it. */
-function isOwned(declared: DeclaredValues, name: string, current: string | undefined): boolean {
-  return (
-    current === undefined ||
-    String(declared[PREFIX + name])
-      .split(SEPARATOR)
-      .includes(current)
-  )
-}
-
-function fingerprintOf(definition: Definition | undefined): string | undefined {
-  if (definition === undefined) return undefined
-  const text = JSON.stringify(definition, Object.keys(definition).toSorted())
-  return createHash('sha256').update(text).digest('base64url').slice(0, 11)
+  return values
 }

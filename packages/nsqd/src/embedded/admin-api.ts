@@ -5,6 +5,7 @@ import { adminRoutes } from '../http/admin/admin-routes.ts'
 import { messageRoute } from '../http/admin/message-route.ts'
 import { scheduleRoutes } from '../http/admin/schedule-routes.ts'
 import { callsRoute } from '../http/jobs/calls-route.ts'
+import { countsRoute } from '../http/jobs/counts-route.ts'
 import { declareRoute } from '../http/jobs/declare-route.ts'
 import { listRoute } from '../http/jobs/list-route.ts'
 import { promoteRoute } from '../http/jobs/promote-route.ts'
@@ -23,7 +24,7 @@ import { Lags } from '../stats/lag.ts'
 import type { StatsSource } from '../stats/snapshot.ts'
 import { NSQ_VERSION, VERSION_TEXT } from '../version.ts'
 
-/** The part of nsqd's HTTP API that Admin uses, so that an embedded broker behaves exactly like a node. */
+/** A node's own routes for Admin and Queue. An embedded broker lacks every route that is not listed here. */
 export function embeddedRoutes(
   broker: Broker,
   options: NsqdOptions,
@@ -55,7 +56,7 @@ export function embeddedRoutes(
       gossip: undefined,
     }
   }
-  const jobHost = { broker, slicer, options, statsSource, watchers }
+  const jobHost = { broker, slicer, options, schedules, statsSource, watchers }
   const calls = new JobCalls(jobHost)
   return [
     { method: 'GET', path: '/info', handle: () => ({ features: FEATURES }) },
@@ -67,6 +68,7 @@ export function embeddedRoutes(
     strict(replaceRoute({ broker, options })),
     strict(messageRoute({ broker, slicer, statsSource })),
     strict(listRoute({ broker, slicer, statsSource })),
+    strict(countsRoute({ broker })),
     strict(promoteRoute({ broker, slicer })),
     strict(rerunRoute({ broker, slicer })),
     ...scheduleRoutes({ broker, schedules, slicer, options: { httpAuth: false } }).map(strict),

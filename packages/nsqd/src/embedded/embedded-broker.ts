@@ -9,6 +9,7 @@ import {
   type HttpResponse,
   type Logger,
   makeFolder,
+  memoryBytes,
   type Route,
   StartupError,
   withDefaults,
@@ -21,7 +22,6 @@ import { reportUnfinishedRestore } from '../offline/backup/staging.ts'
 import { importAtStart } from '../offline/import/at-start.ts'
 import { lockForWriting } from '../offline/owned-data-path.ts'
 import { DiskSpace } from '../stats/disk-space.ts'
-import { memoryBytes } from '../system/memory.ts'
 import { migrateChannel } from '../migrations/index.ts'
 import { NodeFiles } from '../system/node-files.ts'
 import { PinnedVolume } from '../system/pinned-volume.ts'

@@ -1,11 +1,5 @@
 import { Duplex } from 'node:stream'
 
-/** Copies share a buffer of this size, since allocating one costs as much as ten messages. */
-const SLAB_BYTES = 65_536
-/** Smaller copies come from Node's pool, which is renewed every 8 KiB. */
-const POOLED_BYTES = 1_024
-const NO_BYTES = Buffer.alloc(0)
-
 type Written = (error?: Error | null) => void
 
 /** One end of a connection that never leaves the process. */
@@ -13,8 +7,6 @@ class Loopback extends Duplex {
   peer: Loopback | undefined
   /** The callback of a write that is blocked until the peer reads more. */
   #blockedWrite: (() => void) | undefined
-  /** The unused rest of the buffer for large copies. */
-  #slab = NO_BYTES
   /** Whether the peer's listeners are handling a write that has bypassed the streams. */
   #isEmitting = false
 
@@ -49,16 +41,9 @@ class Loopback extends Duplex {
 
   /** The writer may reuse its buffer after the callback, and the reader may keep what it receives. */
   #copyOf(bytes: Uint8Array): Buffer {
-    const copy = this.#allocate(bytes.length)
+    const copy = Buffer.allocUnsafe(bytes.length)
     copy.set(bytes)
     return copy
-  }
-
-  #allocate(length: number): Buffer {
-    if (length < POOLED_BYTES || length > SLAB_BYTES / 2) return Buffer.allocUnsafe(length)
-    const slab = length <= this.#slab.length ? this.#slab : Buffer.allocUnsafeSlow(SLAB_BYTES)
-    this.#slab = slab.subarray(length)
-    return slab.subarray(0, length)
   }
 
   override _writev(pieces: { chunk: Buffer }[], done: () => void): void {

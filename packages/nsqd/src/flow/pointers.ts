@@ -1,3 +1,4 @@
+import { isBeyondOnePointer, fieldsOf } from '@tsq/protocol'
 import { samplePointer, type Topic, type TopicPart } from '@tsq/broker'
 import type { UnmatchedPointer } from '@tsq/admin/stats'
 
@@ -15,9 +16,11 @@ interface Use {
   readonly pointer: string
   /** Takes precedence over the pointer. */
   readonly header: string | undefined
+  /** Whether it is the whole setting, so that a similar pointer can be advised in its place. */
+  readonly isOnlyPointer?: boolean
 }
 
-/** Finds the JSON pointers that match no message. */
+/** Finds the JSON pointers and header names that match no message. */
 export class Pointers {
   readonly #watches = new WeakMap<Topic, Map<string, PointerWatch>>()
   /**
@@ -83,7 +86,13 @@ function usesOf(topic: Topic): Use[] {
       },
     )
   }
-  return uses.filter(({ pointer }) => pointer.startsWith(PREFIX))
+  return uses.flatMap((use) =>
+    fieldsOf(use.pointer).map((pointer) => ({
+      ...use,
+      pointer,
+      isOnlyPointer: !isBeyondOnePointer(use.pointer),
+    })),
+  )
 }
 
 class PointerWatch {
@@ -138,7 +147,7 @@ class PointerWatch {
       if (body === undefined) continue
       this.#misses += misses
       this.#missedMs = nowMs
-      this.#nearMatch ??= nearMatch(pointer.slice(PREFIX.length), body)
+      if (this.#use.isOnlyPointer) this.#nearMatch ??= nearMatch(pointer.slice(PREFIX.length), body)
     }
   }
 }

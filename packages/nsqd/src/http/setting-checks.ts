@@ -15,7 +15,7 @@ import {
   SettingsError,
   type Topic,
 } from '@tsq/broker'
-import { HttpError, nearest } from '@tsq/daemon'
+import { bodyText, HttpError, nearest } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 import { typographyHint } from '@tsq/protocol/values'
 
@@ -103,14 +103,12 @@ function levelWarnings({ name, own, settings }: Topic): string[] {
 }
 
 export function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {
+  const text = bodyText(body, 'INVALID_SETTING')
   try {
-    const given = parseSettingsJson(body.toString())
+    const given = parseSettingsJson(text)
     if (typeof given === 'object' && given !== null && !Array.isArray(given)) return { ...given }
   } catch {
     // Refused below.
   }
-  throw new HttpError(
-    400,
-    `INVALID_SETTING the body must be a JSON object${typographyHint(body.toString())}`,
-  )
+  throw new HttpError(400, `INVALID_SETTING the body must be a JSON object${typographyHint(text)}`)
 }

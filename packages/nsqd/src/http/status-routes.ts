@@ -50,8 +50,10 @@ export const FEATURES = [
   'replace_existing',
   'announces_drain',
   'durability',
+  'children',
   'calls',
   'results',
+  'queue_schedules',
   'watching',
 ]
 

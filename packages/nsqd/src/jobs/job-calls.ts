@@ -1,19 +1,22 @@
 // Answers a caller's job calls: checks each, and has it run on the nodes that may have the job.
 // See docs/dev/calls-across-nodes.md#job-calls.
 
-import type { JobCall, JobReply } from '@tsq/protocol'
+import { isScheduleCall, type JobCall, type JobReply } from '@tsq/protocol'
 
 import type { Grant } from '../auth/grant.ts'
 import { askNodes } from './cluster/across.ts'
 import { listJobs } from './cluster/listing.ts'
 import { type Cluster, loneNode, type Nodes } from './cluster/nodes.ts'
+import { askAboutSchedules } from './cluster/schedules.ts'
 import { andThen, type Eventually } from './eventually.ts'
 import type { JobHost } from './host.ts'
 import { replyToError, runLocally } from './local.ts'
-import { type ByIdCall, type NodeReply, refused } from './node-call.ts'
+import { type ByIdCall, isChange, type NodeReply, refused, unknown } from './node-call.ts'
 import { isMessageId, parseCall } from './parse.ts'
 import { refusalOf, visibleTo } from './permissions.ts'
 import { answerAll, type SharedReply } from './shared-request.ts'
+
+const STALLED = unknown('INCOMPLETE', 'this nsqd was paused; repeat the call', false)
 
 /** Who sends a request. Undefined if everyone may do everything. */
 export interface Caller {
@@ -47,6 +50,7 @@ export class JobCalls {
     })
     return answerAll(this.#host.broker.clock, calls, (call) => {
       if (call.op === 'invalid') return refused(400, 'INVALID_CALL', call.problem)
+      if (isChange(call) && this.#host.staleCalls?.arePossible === true) return STALLED
       // A starting node holds the calls for replicated topics until it has opened them.
       const hold = this.#host.replication?.holdOf(call.topic)
       if (hold === undefined) return this.#byEitherId(call, caller)
@@ -59,10 +63,11 @@ export class JobCalls {
 
   /** A job from a schedule or another client may have no publish id, and then goes by its message id. */
   #byEitherId(call: JobCall, caller: Caller | undefined): Eventually<JobReply> {
+    if (isScheduleCall(call)) return this.#ifPermitted(call, caller)
     if ('publish_id' in call)
       return this.#ifPermitted({ ...call, id: call.publish_id, publish_id: undefined }, caller)
     const reply = this.#ifPermitted(call, caller)
-    const id = 'id' in call && call.op !== 'replace' ? call.id : undefined
+    const id = 'id' in call && call.op !== 'replace' && call.op !== 'add' ? call.id : undefined
     if (id === undefined || !isMessageId(id)) return reply
     return andThen(reply, (first) => {
       const knowsNoIds = first.outcome === 'refused' && first.code === 'IDS_NOT_TRACKED'
@@ -97,7 +102,9 @@ export class JobCalls {
     const reply = (
       call.op === 'list'
         ? listJobs(host.broker.clock, nodes ?? this.#lone, call)
-        : askNodes(host.broker, nodes!, call)
+        : isScheduleCall(call)
+          ? askAboutSchedules(nodes!, call)
+          : askNodes(host.broker, nodes!, call)
     ).catch((error: unknown) => replyToError(host, call, error))
     return nodes === undefined && call.each_node === true ? reply.then(forThisNode) : reply
   }

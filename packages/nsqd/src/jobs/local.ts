@@ -16,13 +16,15 @@ import {
   unknown,
 } from './node-call.ts'
 import { cancel } from './operations/cancel.ts'
+import { children } from './operations/children.ts'
 import { countMessages, countsAnswer } from './operations/counts.ts'
 import { drop, retry } from './operations/dead.ts'
 import { find } from './operations/find.ts'
 import { pages } from './operations/pages.ts'
 import { promote } from './operations/promote.ts'
-import { replace } from './operations/replace.ts'
+import { add, replace } from './operations/replace.ts'
 import { rerun } from './operations/rerun.ts'
+import { runScheduleCall } from './operations/schedules.ts'
 
 /** Never throws or rejects. */
 export function runLocally(host: JobHost, call: NodeCall): Eventually<NodeReply> {
@@ -65,12 +67,21 @@ function run(host: JobHost, call: NodeCall): Eventually<NodeAnswer> {
       return rerun(host, topic, call)
     case 'drop':
       return drop(host, topic, call)
+    case 'add':
+      return add(host, topic, call)
+    case 'children':
+      return children(host, topic, call)
     case 'replace':
       return replace(host, topic, call)
     case 'counts':
       return countsAnswer(countMessages(host, topic, call.channel as ChannelName))
     case 'pages':
       return pages(host, topic, call)
+    case 'schedule':
+    case 'unschedule':
+    case 'find_schedule':
+    case 'list_schedules':
+      return runScheduleCall(host, call)
     case 'locate': {
       const { options, broadcastTcpPort, isDraining } = host as NodeHost
       const address = hostPort(options.broadcastAddress, broadcastTcpPort)

@@ -3,7 +3,9 @@
 import type { ResponseBody } from '@tsq/admin/responses'
 import type { KeptId } from '@tsq/broker'
 import type {
+  AddCall,
   CancelCall,
+  ChildrenCall,
   CountsCall,
   EndedJobCall,
   FindCall,
@@ -14,6 +16,9 @@ import type {
   ListCall,
   PromoteCall,
   ReplaceCall,
+  ScheduleCall,
+  SetScheduleCall,
+  UnscheduleCall,
 } from '@tsq/protocol'
 
 /** Here `id` is always a publish id. Only the node that serves the caller tries both kinds. */
@@ -36,7 +41,32 @@ export interface PagesCall extends Omit<ListCall, 'op' | 'after'> {
   readonly after: readonly string[]
 }
 
-export type NodeCall = ByIdCall | ReplaceCall | CountsCall | LocateCall | PagesCall
+export interface NodeSetCall extends SetScheduleCall {
+  /** False: only changes a schedule that this node has. Otherwise the reply has `has_schedules`. */
+  readonly creates?: boolean | undefined
+  /** The shard of the partition that takes a new schedule. */
+  readonly shard?: number | undefined
+}
+
+export interface NodeUnscheduleCall extends UnscheduleCall {
+  /** The shard of the partition that would take a later schedule with the id. */
+  readonly shard?: number | undefined
+}
+
+export type NodeScheduleCall =
+  | NodeSetCall
+  | NodeUnscheduleCall
+  | Exclude<ScheduleCall, SetScheduleCall | UnscheduleCall>
+
+export type NodeCall =
+  | ByIdCall
+  | AddCall
+  | ReplaceCall
+  | ChildrenCall
+  | CountsCall
+  | LocateCall
+  | PagesCall
+  | NodeScheduleCall
 
 /** What a search of one log has found. */
 export interface LogJobs {
@@ -55,6 +85,8 @@ export interface LogJobs {
 export interface NodeAnswer extends JobAnswer {
   readonly logs?: readonly LogJobs[]
   readonly keeps_records?: boolean
+  /** Whether the node's own log of the topic has, or has had, schedules. */
+  readonly has_schedules?: boolean
   /** For `counts` of one of several nodes: what `records_since` is made of. */
   readonly records?: ResponseBody<'Counts'>['records']
   /** The node's TCP address, and whether it refuses publishes. */
@@ -71,7 +103,17 @@ export function isChange(call: { readonly op: string; readonly dry_run?: unknown
   return CHANGES.has(call.op) && call.dry_run !== true
 }
 
-const CHANGES = new Set(['cancel', 'promote', 'retry', 'rerun', 'drop', 'replace'])
+const CHANGES = new Set([
+  'add',
+  'cancel',
+  'promote',
+  'retry',
+  'rerun',
+  'drop',
+  'replace',
+  'schedule',
+  'unschedule',
+])
 
 export function targetOf({ id, message_id: messageId }: Omit<FindCall, 'op'>): KeptId {
   return id === undefined ? { messageId: messageId! } : { publishId: id }

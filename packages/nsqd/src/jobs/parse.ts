@@ -7,6 +7,8 @@ import {
   type JobCall,
   type JobWatch,
   MAX_CALL_TIMEOUT_MS,
+  MAX_SCHEDULE_ID_BYTES,
+  MAX_CHILDREN,
   MAX_WATCH_WAIT_MS,
   MAX_WATCHES_PER_REQUEST,
   type WatchRequest,
@@ -49,6 +51,13 @@ const anyText = string('a string', () => true)
 const someText = string('a string that is not empty', (text) => text !== '')
 const name = string('a valid name', isValidName)
 const messageId = string('16 hexadecimal digits', isMessageId)
+// A lone surrogate would not survive the log's UTF-8.
+const scheduleId = string(
+  `well-formed text of 1 to ${MAX_SCHEDULE_ID_BYTES} bytes`,
+  (text) =>
+    text !== '' && Buffer.byteLength(text) <= MAX_SCHEDULE_ID_BYTES && !/\p{Surrogate}/u.test(text),
+)
+const object: Check = (value) => (isObject(value) ? undefined : 'an object')
 const where: Check = (value) => {
   if (typeof value !== 'string') return 'a string'
   return parseWhere(value) === undefined ? expectedWhere(value) : undefined
@@ -71,6 +80,19 @@ const TOKEN = {
   ),
 }
 const IDS = ['id', 'publish_id', 'message_id']
+const NEW_JOB = {
+  ...TOKEN,
+  id: someText,
+  body: anyText,
+  body_base64: string('Base64', (text) => /^[\w+/-]*={0,2}$/.test(text)),
+  headers_json: anyText,
+  key: anyText,
+  delay_ms: integer(0),
+  ttl_ms: integer(0),
+  // The operation checks each child.
+  children: (value: unknown) => (Array.isArray(value) ? undefined : 'a list of jobs'),
+}
+const BODIES = ['body', 'body_base64']
 
 function shape(
   fields: Readonly<Record<string, Check>>,
@@ -90,21 +112,16 @@ const SHAPES = new Map<unknown, Shape>(
     retry: FOR_ENDED,
     rerun: FOR_ENDED,
     drop: FOR_ENDED,
-    replace: shape(
+    add: shape(NEW_JOB, ['id'], BODIES),
+    replace: shape({ ...NEW_JOB, after_run: boolean, if_id: messageId }, ['id'], BODIES),
+    children: shape(
       {
-        ...TOKEN,
-        id: someText,
-        body: anyText,
-        body_base64: string('Base64', (text) => /^[\w+/-]*={0,2}$/.test(text)),
-        headers_json: anyText,
-        key: anyText,
-        delay_ms: integer(0),
-        ttl_ms: integer(0),
-        after_run: boolean,
-        if_id: messageId,
+        ...BY_ID,
+        limit: integer(1, MAX_CHILDREN),
+        after: string("the previous page's next", (text) => /^\d{1,5}$/.test(text)),
       },
-      ['id'],
-      ['body', 'body_base64'],
+      ['channel'],
+      IDS,
     ),
     counts: shape({}, ['channel']),
     list: shape(
@@ -120,6 +137,23 @@ const SHAPES = new Map<unknown, Shape>(
       },
       ['channel'],
     ),
+    schedule: shape(
+      {
+        ...TOKEN,
+        id: scheduleId,
+        definition: object,
+        next: integer(1),
+        last: integer(1),
+        skipped: integer(0, 2 ** 40),
+      },
+      ['id', 'definition'],
+    ),
+    unschedule: shape({ ...TOKEN, id: scheduleId }, ['id']),
+    find_schedule: shape({ id: scheduleId }, ['id']),
+    list_schedules: shape(
+      { prefix: anyText, limit: integer(1, MAX_PAGE_JOBS), after: anyText },
+      [],
+    ),
   } satisfies Record<JobCall['op'], Shape>),
 )
 
@@ -131,6 +165,8 @@ const WATCH: Shape = {
       topic: name,
       channel: name,
       id: someText,
+      message_id: messageId,
+      identify: boolean,
       for: string('changes or result', (text) => text === 'changes' || text === 'result'),
       each_node: boolean,
     }),
@@ -165,7 +201,8 @@ export function parseCall(given: unknown): JobCall | string {
   if (ofOp === undefined) return `op must be one of ${[...SHAPES.keys()].join(', ')}`
   const problem = problemIn(given, ofOp)
   if (problem !== undefined) return problem
-  if (given['headers'] === true && given['max_bytes'] === undefined && given['op'] !== 'list')
+  const isPage = given['op'] === 'list' || given['op'] === 'children'
+  if (given['headers'] === true && given['max_bytes'] === undefined && !isPage)
     return 'headers needs max_bytes'
   return given as unknown as JobCall
 }

@@ -14,9 +14,15 @@ const NEEDED: Readonly<Record<JobCall['op'], Permission>> = {
   retry: 'subscribe',
   rerun: 'subscribe',
   drop: 'manage_channel',
+  add: 'publish',
   replace: 'publish',
+  children: 'subscribe',
   counts: 'subscribe',
   list: 'subscribe',
+  schedule: 'publish',
+  unschedule: 'publish',
+  find_schedule: 'subscribe',
+  list_schedules: 'subscribe',
 }
 
 /**

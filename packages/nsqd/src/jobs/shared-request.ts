@@ -40,8 +40,9 @@ export function answerAll<C extends SharedCall>(
     replies.push(AGAIN)
     if (bytes >= MAX_RESPONSE_BYTES && !isChange(call)) continue
     // One page can fill a response.
-    if (call.op === 'list' && hasList) continue
-    hasList ||= call.op === 'list'
+    const isList = call.op === 'list' || call.op === 'list_schedules' || call.op === 'children'
+    if (isList && hasList) continue
+    hasList ||= isList
     const reply = run(call)
     if (reply instanceof Promise) slow.set(at, reply)
     else keep(at, reply)
@@ -94,7 +95,7 @@ export function answerAll<C extends SharedCall>(
 
 function sizeOf(reply: NodeReply): number {
   if (!isAnswer(reply)) return 0
-  if (reply.page !== undefined) return MAX_RESPONSE_BYTES
+  if ((reply.page ?? reply.schedule_page) !== undefined) return MAX_RESPONSE_BYTES
   const { body, body_base64: base64, headers_json: headers, result_json: result } = reply.job ?? {}
   const characters =
     ((body ?? base64)?.length ?? 0) + (headers?.length ?? 0) + (result?.length ?? 0)

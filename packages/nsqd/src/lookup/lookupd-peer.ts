@@ -122,7 +122,7 @@ export class LookupdPeer {
       )
     }
     socket.on(ready, () => ifCurrent(() => this.#identify()))
-    socket.on('data', (bytes) => ifCurrent(() => this.#read(bytes)))
+    socket.on('data', (bytes: Buffer) => ifCurrent(() => this.#read(bytes)))
     socket.on('end', () => ifCurrent(() => this.#fail('connection closed by peer')))
     socket.on('error', (error) => ifCurrent(() => this.#fail(reasonOf(error))))
     socket.on('close', () => ifCurrent(() => this.#fail('the connection is closed')))

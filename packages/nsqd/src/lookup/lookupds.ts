@@ -63,6 +63,8 @@ export interface LookupdsOptions {
   readonly resolve?: Resolve
   /** A second source of other nodes' channels. */
   readonly gossip?: Pick<GossipMember, 'directory' | 'joined'> | undefined
+  /** The channels of other hosts, as `topic/channel`. This node does not take them from discovery. */
+  readonly foreignChannels?: ReadonlySet<string>
   /** The body of IDENTIFY. */
   identity(): object
   topics(): readonly Topic[]
@@ -222,6 +224,10 @@ export class Lookupds implements TopicWatcher {
 
   #registrations(): string[] {
     return this.#options.topics().flatMap((topic) => registrationsFor(topic))
+  }
+
+  get foreignChannels(): ReadonlySet<string> | undefined {
+    return this.#options.foreignChannels
   }
 
   get hasDiscovery(): boolean {

@@ -21,6 +21,8 @@ export interface NewTopicsOptions {
   readonly requestTimeoutMs: number
   readonly gossip?: Pick<GossipMember, 'directory' | 'joined'> | undefined
   readonly settings?: Pick<PeerSettings, 'follow'> | undefined
+  /** Those of other hosts, as `topic/channel`. */
+  readonly foreignChannels?: ReadonlySet<string> | undefined
   /** Aborted on shutdown. */
   readonly signal: AbortSignal
   /** Asks the nsqlookupds. Returns false if none has responded that knows all channels. */
@@ -125,11 +127,12 @@ export class NewTopics {
     return this.#totalBytes >= MAX_KEPT_BYTES && bytes * this.#keptBytes.size >= this.#totalBytes
   }
 
-  /** Skips channels that were deleted locally after the query was sent. */
+  /** Skips the channels of other hosts, and those that were deleted locally after the query was sent. */
   #createEach(topic: Topic, names: readonly (ChannelName | undefined)[]): void {
     for (const name of names) {
       if (topic.isExiting || topic.router !== undefined) return
       if (name === undefined || this.#deleted.get(topic)?.has(name) === true) continue
+      if (this.#options.foreignChannels?.has(`${topic.name}/${name}`) === true) continue
       if (topic.channels.size < MAX_CHANNELS) topic.channel(name)
     }
   }

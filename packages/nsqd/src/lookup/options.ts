@@ -1,6 +1,8 @@
 import type { SecureContextOptions } from 'node:tls'
 
-import { addressList, boolean, loadClientTls, text } from '@tsq/daemon'
+import { addressList, boolean, loadClientTls, text, textList } from '@tsq/daemon'
+
+import { hostChannelsProblem } from './host-channels.ts'
 
 const DISCOVERY = 'Discovery'
 
@@ -11,6 +13,13 @@ export const lookupOptions = {
     key: 'nsqlookupd_tcp_addresses',
     group: DISCOVERY,
     doc: 'nsqlookupd to register with, as host:port; every address that the host name resolves to is used',
+  }),
+  hostChannels: textList({
+    flag: 'host-channel',
+    key: 'host_channels',
+    group: DISCOVERY,
+    doc: "a local topic's channel that belongs to one host, as topic/channel@host with that node's broadcast address. Repeat it for each host that has the channel, and give all nodes the same list. The other nodes then do not take the channel from discovery",
+    check: hostChannelsProblem,
   }),
   lookupdTls: boolean({
     flag: 'lookupd-tls',

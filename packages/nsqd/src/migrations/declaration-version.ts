@@ -6,7 +6,7 @@ import {
   SETTINGS,
 } from '@tsq/broker'
 
-import { hasSchedules } from '../declare/schedules.ts'
+import { namesIn } from '../declare/schedule-record.ts'
 import { HIGHEST, HIGHEST_BY_NAME, SCHEDULES, withVersion } from '../declare/versions.ts'
 
 /**
@@ -19,6 +19,6 @@ export const declarationVersion: ChannelMigration = ({ own, ofTopic }) => {
   if (version === 0 || version === declared[HIGHEST_BY_NAME]) return {}
   const all = { ...decodeDeclared(ofTopic[DECLARED]), ...declared }
   const names = SETTINGS.map(({ name }) => name).filter((name) => name in all)
-  if (hasSchedules(declared)) names.push(SCHEDULES)
+  if (namesIn(declared).length > 0) names.push(SCHEDULES)
   return { [DECLARED]: encodeDeclared(withVersion(declared, names, version)) }
 }

@@ -14,13 +14,16 @@ import {
   typographyHint,
   withHeaders,
 } from '@tsq/protocol'
+import { LRUCache } from 'lru-cache'
 
 import { endsWithYear, YEAR_ADVICE } from './doubts.ts'
 import { ScheduleError } from './error.ts'
 import { HEADER_FIELDS, headersOf, type HeaderValues, parseJobOptions } from './headers.ts'
-import { cronTimetable, intervalTimetable, type Timetable } from './timetable.ts'
+import { cronTimetable, intervalTimetable, remembering, type Timetable } from './timetable.ts'
+import { canonicalZone } from './zones.ts'
 
 export { doubtsOf } from './doubts.ts'
+export { offsetsOf } from './zones.ts'
 
 /** The body is written with every run. */
 const MAX_BODY_BYTES = 16 * 1024
@@ -47,8 +50,19 @@ const PLACEHOLDERS: Readonly<Record<string, (ms: number) => string>> = {
 type Given = Readonly<Record<string, unknown>>
 type Timing = Pick<Definition, 'cron' | 'zone' | 'everyMs'>
 
+/** Schedules with equal patterns share their timetable, and so its answers. */
+const timetables = new LRUCache<string, Timetable>({ max: 16_384 })
+
+/** @throws for an invalid pattern or zone. */
 export function timetableOf({ cron, zone = 'UTC', everyMs }: Timing): Timetable {
-  return cron === undefined ? intervalTimetable(everyMs!) : cronTimetable(cron, zone)
+  if (cron === undefined) return intervalTimetable(everyMs!)
+  const key = `${zone} ${cron}`
+  let timetable = timetables.get(key)
+  if (timetable === undefined) {
+    timetable = remembering(cronTimetable(cron, zone))
+    timetables.set(key, timetable)
+  }
+  return timetable
 }
 
 export function hasSameTiming(a: Timing, b: Timing): boolean {
@@ -167,7 +181,7 @@ function parseZone(given: unknown): string {
   if (typeof given === 'string' && /^[a-z]/i.test(given.trim())) {
     try {
       const zone = given.trim()
-      const known = new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone
+      const known = canonicalZone(zone)
       // Only the case is corrected: which alias is canonical depends on the version of Node.
       return known.toLowerCase() === zone.toLowerCase() ? known : zone
     } catch {
@@ -190,7 +204,7 @@ function parseCron(given: unknown, zone: string, nowMs: number): Timing {
   }
   let firstMs: number
   try {
-    firstMs = cronTimetable(cron, zone)(nowMs)
+    firstMs = timetableOf({ cron, zone })(nowMs)
   } catch (error) {
     const reason = (error as Error).message.replace(/^CronPattern: /, '')
     invalid('cron', given, endsWithYear(typed) ? YEAR_ADVICE : reason)

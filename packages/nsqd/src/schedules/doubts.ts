@@ -1,5 +1,7 @@
 // Zones and patterns that are valid, but that mean something else where their author may have learned them.
 
+import { ScheduleError } from './error.ts'
+
 /** IANA names of three letters that mean what people expect. Node also takes Java's abbreviations, such as BST for Dhaka. */
 const PLAIN_ZONES = new Set('UTC UCT GMT CET EET MET WET HST PRC ROC ROK'.split(' '))
 /** Abbreviations that Node reads as the zone that most people mean, although EST and MST then lack daylight saving. */
@@ -11,15 +13,23 @@ export interface Doubt {
   readonly isAmbiguous: boolean
 }
 
-export function doubtsOf({
-  cron,
-  zone,
-}: {
+interface Timing {
   readonly cron?: string | undefined
   readonly zone?: string | undefined
-}): Doubt[] {
+}
+
+export function doubtsOf({ cron, zone }: Timing): Doubt[] {
   if (cron === undefined) return []
   return [doubtOfZone(zone ?? 'UTC'), doubtOfPattern(cron)].filter((doubt) => doubt !== undefined)
+}
+
+/** What the stored definition has already is accepted again, since applications set their schedules at every start. */
+export function checkUnambiguous(definition: Timing, before: Timing | undefined): void {
+  const known = new Set(doubtsOf(before ?? {}).map(({ text }) => text))
+  const doubt = doubtsOf(definition).find(
+    ({ text, isAmbiguous }) => isAmbiguous && !known.has(text),
+  )
+  if (doubt !== undefined) throw new ScheduleError('INVALID_SCHEDULE', doubt.text)
 }
 
 function doubtOfZone(zone: string): Doubt | undefined {
@@ -71,8 +81,12 @@ function doubtOfPattern(cron: string): Doubt | undefined {
   }
   const areBothSet =
     days.every((field) => field !== '*' && field !== '?') && !days[1]!.startsWith('+')
-  if (!areBothSet || !days.some((field) => field.startsWith('*'))) return undefined
+  if (!areBothSet) return undefined
+  const others = days.some((field) => field.startsWith('*'))
+    ? 'Vixie cron requires both, since one begins with "*"'
+    : 'Celery requires both'
+  const both = [...fields.slice(0, -1), `+${days[1]}`].join(' ')
   return doubt(
-    'it is due when either day field matches. Vixie cron requires both, since one begins with "*"',
+    `it is due when either day field matches. ${others}. To require both, write "${both}"; the first Monday of a month is also mon#1`,
   )
 }

@@ -42,13 +42,17 @@ export const HEADER_FIELDS: readonly HeaderField[] = [
 const MAX_ATTEMPTS = 65_535
 const RETRY = CHANNEL_SETTINGS.find(({ name }) => name === 'retry')!
 
-/** Undefined if the messages have no headers. */
-export function headersOf(values: HeaderValues): Buffer | undefined {
+/** Undefined if the messages have no headers. @param added further headers, of one run. */
+export function headersOf(
+  values: HeaderValues,
+  added: Readonly<Record<string, string>> = {},
+): Buffer | undefined {
   const entries = HEADER_FIELDS.filter(({ property }) => values[property] !== undefined).map(
     ({ property, header }) => [header, String(values[property])],
   )
   // Every run has the same id, which the last one must not keep for `dedupe_for`.
   if (values.id !== undefined) entries.push(['##reuse', 'true'])
+  entries.push(...Object.entries(added))
   return entries.length > 0 ? Buffer.from(JSON.stringify(Object.fromEntries(entries))) : undefined
 }
 

@@ -4,3 +4,10 @@ export const MAX_SCHEDULES = 1_000
 
 /** The manual runs of one schedule that may wait. */
 export const MAX_REQUESTS = 100
+
+/** The schedules of one queue. Each takes about 130 bytes of memory. */
+export const MAX_QUEUE_SCHEDULES = 2_000_000
+
+/** Why the schedules in an adopted log neither run nor change. */
+export const ADOPTED_SCHEDULES =
+  'they were on a node that has failed, and wait until "tsq cluster grow" has moved them into partitions'

@@ -22,7 +22,7 @@ export function nextDueMs({ definition, isPaused, afterMs }: ScheduleEntry): num
 }
 
 /** Whether its progress is in the future, because a clock was ahead or is behind now. */
-export function isAhead({ afterMs }: ScheduleEntry, nowMs: number): boolean {
+export function isAhead({ afterMs }: Pick<ScheduleEntry, 'afterMs'>, nowMs: number): boolean {
   return afterMs > nowMs + GRACE_MS
 }
 
@@ -44,10 +44,24 @@ export function planOf(entry: ScheduleEntry, nowMs: number): Plan | undefined {
   if (definition === undefined) return undefined
   if (requests.length > 0) return { dueMs: requests[0], isManual: true, skipped: undefined }
   const firstMs = nextDueMs(entry)
-  if (firstMs > nowMs) return undefined
+  return firstMs > nowMs ? undefined : planDue(definition, firstMs, activeMs, nowMs)
+}
+
+/**
+ * @param firstMs the oldest due time that is neither published nor skipped. It must have come.
+ * @param activeMs when the schedule last published.
+ * @param timetable the due times, if they are not those of the definition.
+ */
+export function planDue(
+  definition: Omit<Definition, 'topic'>,
+  firstMs: number,
+  activeMs: number,
+  nowMs: number,
+  timetable?: Timetable,
+): Plan {
   const isMissed = nowMs - Math.max(firstMs, activeMs) > GRACE_MS
   if (!isMissed) return { dueMs: firstMs, isManual: false, skipped: undefined }
-  const next = timetableOf(definition)
+  const next = timetable ?? timetableOf(definition)
   const dueMs = oldestKept(definition, next, firstMs, nowMs)
   const lastSkipped = (): number => lastDue(next, firstMs, dueMs === undefined ? nowMs : dueMs - 1)
   return {
@@ -59,7 +73,7 @@ export function planOf(entry: ScheduleEntry, nowMs: number): Plan | undefined {
 
 /** The oldest of the due times from `firstMs` to now that are still published after downtime. */
 function oldestKept(
-  { missed, maxMissed = 1 }: Definition,
+  { missed, maxMissed = 1 }: Omit<Definition, 'topic'>,
   next: Timetable,
   firstMs: number,
   nowMs: number,

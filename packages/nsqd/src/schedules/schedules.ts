@@ -10,7 +10,7 @@ import {
 import type { TopicName } from '@tsq/protocol'
 
 import { checkName, hasSameTiming, parseDefinition } from './definition.ts'
-import { doubtsOf } from './doubts.ts'
+import { checkUnambiguous, doubtsOf } from './doubts.ts'
 import { MAX_SCHEDULES } from './limits.ts'
 import { ManualRun } from './manual-run.ts'
 import { ScheduleError } from './error.ts'
@@ -23,6 +23,7 @@ import { nextTimes, type ScheduleView, viewOf } from './view.ts'
 const RUN_WAIT_MS = 5_000
 /** How long a read or a change is repeated in a cluster. */
 const STORE_WAIT_MS = 6_000
+const NO_ROOM = `nsqd keeps up to ${MAX_SCHEDULES} named schedules. For one for each user or account, call a queue's schedule()`
 
 /** Changes a copy of an entry, and returns whether to store it. */
 type Edit = (entry: ScheduleEntry, nowMs: number) => boolean
@@ -135,6 +136,20 @@ export class Schedules {
       checkUnambiguous(definition, await this.definitionOf(name))
   }
 
+  /**
+   * Refuses a change that would exceed the limit on schedules.
+   *
+   * @throws {ScheduleError} `TOO_MANY_SCHEDULES`
+   */
+  async checkRoom(added: readonly string[], deleted: readonly string[]): Promise<void> {
+    const before = await this.definitions()
+    const missing = added.filter((name) => !before.has(name))
+    const freed = deleted.filter((name) => before.has(name)).length
+    if (missing.length === 0 || before.size - freed + missing.length <= MAX_SCHEDULES) return
+    const message = `schedule ${missing.at(-1)} cannot be created: ${NO_ROOM}`
+    throw new ScheduleError('TOO_MANY_SCHEDULES', message)
+  }
+
   /** The current definitions, by name. */
   async definitions(): Promise<Map<string, Definition>> {
     await this.#refresh()
@@ -146,17 +161,23 @@ export class Schedules {
     return this.#context.catalog.get(name)?.definition
   }
 
-  /** Creates or replaces a schedule. @param selector its `topic` restricts what may be replaced. */
+  /**
+   * Creates or replaces a schedule.
+   *
+   * @param selector its `topic` restricts what may be replaced.
+   * @param sinceMs a new schedule also gets the due times from then until now.
+   */
   async set(
     selector: Selector,
     given: Readonly<Record<string, unknown>>,
+    sinceMs?: number,
   ): Promise<ScheduleView & { readonly changed: boolean }> {
     const { configured } = this.#context
     const { name } = selector
     const definition = this.parse(name, given)
     const isConfigured = configured.has(name)
     if (isConfigured && !isDeepStrictEqual(definition, configured.get(name))) throw inFile(name)
-    const isChanged = await this.define(selector, definition, isConfigured)
+    const isChanged = await this.define(selector, definition, isConfigured, sinceMs)
     return { ...this.#view({ name }), changed: isChanged }
   }
 
@@ -165,6 +186,7 @@ export class Schedules {
     { name, topic }: Selector,
     definition: Definition,
     isConfigured: boolean,
+    sinceMs = Infinity,
   ): Promise<boolean> {
     let isChanged = false
     await this.#update(name, (entry, nowMs) => {
@@ -176,14 +198,16 @@ export class Schedules {
         throw new ScheduleError('SCHEDULE_CONFLICT', message)
       }
       if (before === undefined && this.#entries.length >= MAX_SCHEDULES) {
-        throw new ScheduleError('SCHEDULE_CONFLICT', `there are ${MAX_SCHEDULES} schedules already`)
+        const message = `there are ${MAX_SCHEDULES} schedules already: ${NO_ROOM}`
+        throw new ScheduleError('SCHEDULE_CONFLICT', message)
       }
       if (before !== undefined && topic !== undefined && before.topic !== topic) {
         const message = `schedule ${name} publishes to topic ${before.topic}: delete it first`
         throw new ScheduleError('SCHEDULE_CONFLICT', message)
       }
       checkUnambiguous(definition, before)
-      if (before === undefined || !hasSameTiming(before, definition)) startAt(entry, nowMs)
+      if (before === undefined || !hasSameTiming(before, definition))
+        startAt(entry, Math.min(sinceMs, nowMs))
       Object.assign(entry, { definition, isConfigured, error: undefined })
       return true
     })
@@ -300,15 +324,6 @@ export class Schedules {
 function startAt(entry: ScheduleEntry, nowMs: number): void {
   entry.afterMs = Math.max(isAhead(entry, nowMs) ? 0 : entry.afterMs, Math.floor(nowMs))
   entry.activeMs = Math.min(entry.activeMs, nowMs)
-}
-
-/** What the stored definition has already is accepted again, since applications set their schedules at every start. */
-function checkUnambiguous(definition: Definition, before: Definition | undefined): void {
-  const known = new Set(doubtsOf(before ?? {}).map(({ text }) => text))
-  const doubt = doubtsOf(definition).find(
-    ({ text, isAmbiguous }) => isAmbiguous && !known.has(text),
-  )
-  if (doubt !== undefined) throw new ScheduleError('INVALID_SCHEDULE', doubt.text)
 }
 
 function checkFound(entry: ScheduleEntry | undefined, { name, topic }: Selector): void {

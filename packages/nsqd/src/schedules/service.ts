@@ -7,6 +7,7 @@ import { withTimeout } from '@tsq/daemon'
 
 import type { NsqdOptions } from '../options/options.ts'
 import type { OpenContext, OpenSchedules } from './open.ts'
+import type { FailingQueue, QueueSchedules } from './queue/queue-schedules.ts'
 import type { Schedules } from './schedules.ts'
 
 /** Well below the time after which a run counts as missed. */
@@ -41,6 +42,8 @@ export class ScheduleService {
   #opening: Promise<OpenSchedules> | undefined
   #opened: OpenSchedules | undefined
   #loadingShared: Promise<void> | undefined
+  #queues: QueueSchedules | undefined
+  #loadingQueues: Promise<QueueSchedules> | undefined
 
   constructor({ options, replication, maxSleepMs = MAX_SLEEP_MS, ...context }: ServiceContext) {
     const folder = path.join(options.dataPath, SCHEDULES_FOLDER)
@@ -61,9 +64,29 @@ export class ScheduleService {
     return [...current.owned()].flatMap((one) => one?.entry.name ?? []).toSorted()
   }
 
+  /** The queues with a schedule of their own that cannot run now. */
+  get failingQueues(): FailingQueue[] {
+    return this.#queues?.failing ?? []
+  }
+
+  /** The schedules that queues store in their logs. Their code is loaded with the first. */
+  ofQueues(): QueueSchedules | Promise<QueueSchedules> {
+    return this.#queues ?? (this.#loadingQueues ??= this.#loadQueues())
+  }
+
+  async #loadQueues(): Promise<QueueSchedules> {
+    const { QueueSchedules } = await import('./queue/queue-schedules.ts')
+    const queues = new QueueSchedules(this.#context)
+    if (this.#stopping.signal.aborted) queues.stop()
+    return (this.#queues = queues)
+  }
+
   /** @throws file system errors. */
   async start(): Promise<void> {
-    const { files, folder, configured } = this.#context
+    const { broker, files, folder, configured } = this.#context
+    // A replicated node may get a partition with schedules at any time.
+    const hasSome = broker.list().some(({ own }) => own.schedules !== undefined)
+    if (hasSome || this.#replication !== undefined) await this.ofQueues()
     if (this.#replication === undefined) {
       if (configured.size > 0 || files.list(folder).length > 0) await this.open()
       return
@@ -103,6 +126,7 @@ export class ScheduleService {
 
   async close(): Promise<void> {
     this.#stopping.abort(new Error('nsqd is shutting down'))
+    this.#queues?.stop()
     const opened = this.#opened ?? (await this.#opening?.catch(() => undefined))
     if (opened === undefined) return
     if (this.#replication === undefined) await opened.close()

@@ -1,14 +1,24 @@
 // Due times. All times are Unix milliseconds, except "local" ones: a zone's wall clock, read as if it were UTC.
 
 import { Cron } from 'croner'
+import { LRUCache } from 'lru-cache'
+
+import { offsetsOf } from './zones.ts'
 
 const SECOND_MS = 1_000
 const DAY_MS = 86_400_000
 /** No zone changes its offset twice within this time. */
 const STEP_MS = 7 * DAY_MS
+const MAX_REMEMBERED = 8
 
 /** Returns the first due time after a time; Infinity if there is none. It has no state, so every node gets the same. */
 export type Timetable = (afterMs: number) => number
+
+/** A parsed pattern takes 4 KiB and 0.1 ms to make, so all zones share it. A day has 1,440 minutes. */
+const patterns = new LRUCache<string, Cron>({
+  max: 2_048,
+  memoMethod: (pattern) => new Cron(pattern, { utcOffset: 0 }),
+})
 
 /** The multiples of the interval since the Unix epoch. */
 export function intervalTimetable(intervalMs: number): Timetable {
@@ -22,7 +32,7 @@ export function intervalTimetable(intervalMs: number): Timetable {
  * @throws for an invalid pattern or zone.
  */
 export function cronTimetable(pattern: string, zone: string): Timetable {
-  const cron = new Cron(pattern, { utcOffset: 0 })
+  patterns.memo(pattern)
   const offsetAt = offsetsOf(zone)
   const isFixed = hasFixedTime(pattern)
   const isRepeated = (ms: number, offset: number): boolean => {
@@ -33,6 +43,7 @@ export function cronTimetable(pattern: string, zone: string): Timetable {
     let from = (Math.floor(afterMs / SECOND_MS) + 1) * SECOND_MS
     let offset = offsetAt(from - SECOND_MS)
     for (;;) {
+      const cron = patterns.memo(pattern)
       const local = cron.nextRun(new Date(from + offset - SECOND_MS))?.getTime()
       if (local === undefined) return Infinity
       const due = local - offset
@@ -81,19 +92,20 @@ function bisect(low: number, high: number, holds: (ms: number) => boolean): numb
   return first
 }
 
-/** A formatter takes a tenth of a millisecond to make and holds tens of kilobytes. */
-const formats = new Map<string, Intl.DateTimeFormat>()
-
-function offsetsOf(zone: string): (ms: number) => number {
-  if (zone === 'UTC') return () => 0
-  const key = zone.toLowerCase()
-  const format =
-    formats.get(key) ??
-    new Intl.DateTimeFormat('en-US', { timeZone: zone, timeZoneName: 'longOffset' })
-  formats.set(key, format)
-  return (ms) => {
-    const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d\d):(\d\d)/.exec(format.format(ms)) ?? []
-    return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60 * SECOND_MS
+/**
+ * Remembers the latest answers of a timetable. Finding a due time takes up to 0.2 ms, and schedules
+ * with one pattern ask about the same few intervals.
+ */
+export function remembering(next: Timetable): Timetable {
+  /** No due time lies between the two, exclusive. */
+  const known: { afterMs: number; readonly dueMs: number }[] = []
+  return (afterMs) => {
+    for (const one of known) if (one.afterMs <= afterMs && afterMs < one.dueMs) return one.dueMs
+    const dueMs = next(afterMs)
+    const same = known.find((one) => one.dueMs === dueMs)
+    if (same !== undefined) same.afterMs = afterMs
+    else if (known.unshift({ afterMs, dueMs }) > MAX_REMEMBERED) known.pop()
+    return dueMs
   }
 }
 

@@ -28,7 +28,7 @@ export interface CommandContext {
   /** The `max_delay` of a topic, which need not exist. */
   maxDelayOf(topic: string): number
   /** Returns false if the command must wait. */
-  admitJob(topic: string, source: Buffer, start: number): boolean
+  admitJob(topic: string, source: Buffer, start: number, end: number): boolean
   /**
    * Ends the session and hands its connection to the cluster layer, because the peer is another
    * nsqd. Returns false if the connection remains a client's.

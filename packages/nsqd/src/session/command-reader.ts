@@ -23,6 +23,8 @@ const SHARE_USED = 1
 const COMMAND_WAITING = 2
 /** The peer is not reading its responses. */
 const PEER_STUCK = 4
+/** The large commands of all connections have used up their memory. */
+const MEMORY_SHORT = 8
 
 /** Runs the commands and handles the reader's events. */
 export interface Executor {
@@ -137,6 +139,17 @@ export class CommandReader implements Reader {
   setPeerStuck(isStuck: boolean): void {
     if (isStuck) this.#pause(PEER_STUCK)
     else this.#release(PEER_STUCK)
+  }
+
+  /** Stops reading while the incomplete command waits for memory. */
+  setMemoryShort(isShort: boolean): void {
+    if (isShort) {
+      this.#pause(MEMORY_SHORT)
+      return
+    }
+    // The peer is not to blame for the silence.
+    this.lastCommandMs = this.#clock.now()
+    this.#release(MEMORY_SHORT)
   }
 
   setUpgrading(isUpgrading: boolean): void {

@@ -2,29 +2,56 @@
 //
 // message => length(uint16) headers(JSON) body
 
-import { directiveIn, type Publisher } from '@tsq/broker'
+import { delayOf, directiveIn, isFamily, type Publisher } from '@tsq/broker'
 import {
   checkHeadersForDelay,
   HeaderError,
   HeaderFinder,
   HEADERS_LENGTH_BYTES,
-  readDigits,
+  longestDelayOf,
+  MAX_HEADERS_BYTES,
+  NUMBERED_HEADER_BYTES,
+  parseFamily,
 } from '@tsq/protocol'
 
 /** The length of `{}`, which counts as no headers. */
 const EMPTY_BYTES = 2
 
-const defer = new HeaderFinder('##defer', { isRare: true })
+/** `{"` */
+const FIRST_MEMBER = 0x7b22
+
+const id = new HeaderFinder('##id', { isRare: true })
 const traceId = new HeaderFinder('##trace_id', { isRare: true })
 
-/** Returns its delay, for {@link checkDelay}. @throws {HeaderError} if the message in `source` has no body or invalid headers. */
+/**
+ * Returns its delay, for {@link checkDelay}. For a job with children, that is the longest of theirs.
+ *
+ * @throws {HeaderError} if the message in `source` has no body, invalid headers or invalid children.
+ */
 export function checkExtMessage(source: Buffer, start: number, end: number): number {
   if (end - start < HEADERS_LENGTH_BYTES) throw new HeaderError('header length is missing')
   const json = start + HEADERS_LENGTH_BYTES
   const body = bodyStartOf(source, start)
   if (body > end) throw new HeaderError(`header length ${body - json} > ${end - json}`)
   if (body === end) throw new HeaderError('invalid message body size 0')
-  return body === json ? 0 : checkHeadersForDelay(source, json, body)
+  if (body === json) return 0
+  const delayMs = checkHeadersForDelay(source, json, body)
+  if (!isFamily(source, start)) return delayMs
+  if (delayMs > 0) throw new HeaderError('a job with children takes no ##defer')
+  return longestDelayOf(parseFamily(source.toString('utf8', body, end)))
+}
+
+/** Checks that nsqd can add the id of a numbered batch to valid headers. @throws {HeaderError} */
+export function checkNumbered(source: Buffer, start: number): void {
+  const json = start + HEADERS_LENGTH_BYTES
+  const body = bodyStartOf(source, start)
+  const maxBytes = MAX_HEADERS_BYTES - NUMBERED_HEADER_BYTES
+  if (body - json > maxBytes) throw new HeaderError(`headers too big ${body - json} > ${maxBytes}`)
+  if (body === json || source.readUInt16BE(json) !== FIRST_MEMBER)
+    throw new HeaderError('headers of a numbered message must begin with {"')
+  if (id.find(source, json, body)) throw new HeaderError('a numbered message may not have ##id')
+  // The ids of a batch stand for consecutive messages, and a family becomes several.
+  if (isFamily(source, start)) throw new HeaderError('a numbered message may not have children')
 }
 
 /** @throws {HeaderError} */
@@ -35,10 +62,6 @@ export function checkDelay(delayMs: number, limitMs: number): void {
 
 function bodyStartOf(source: Buffer, start: number): number {
   return start + HEADERS_LENGTH_BYTES + ((source[start]! << 8) | source[start + 1]!)
-}
-
-function delayOf(source: Buffer, start: number, end: number): number {
-  return defer.find(source, start, end) ? readDigits(source, defer.start, defer.end) : 0
 }
 
 /**
@@ -61,7 +84,7 @@ export function publishExtMessage(
   // Stored as a plain message, so that the topic keeps the format without headers.
   if (body - json <= EMPTY_BYTES)
     return topic.intake.publish(source, body, end, delayMs ?? 0, isContinued)
-  const dueMs = delayMs ?? delayOf(source, json, body)
+  const dueMs = delayMs ?? delayOf(source, start)
   return topic.intake.publishWithHeaders(source, start, end, dueMs, isContinued)
 }
 

@@ -16,7 +16,14 @@ import {
   type Topic,
   type Turn,
 } from '@tsq/broker'
-import { type ConnectionMemory, hostPort, type Logger, type MemoryHolder } from '@tsq/daemon'
+import {
+  type BodyReader,
+  type ConnectionMemory,
+  FREE_BODY_BYTES,
+  hostPort,
+  type Logger,
+  type MemoryHolder,
+} from '@tsq/daemon'
 import {
   type ChannelName,
   encodeError,
@@ -109,6 +116,7 @@ export interface SessionHost {
     topic: string,
     source: Buffer,
     start: number,
+    end: number,
   ) => Promise<void> | undefined
 }
 
@@ -144,7 +152,7 @@ type Phase =
 
 /** One client connection: its protocol state, its commands and its output. */
 export class Session
-  implements CommandContext, SubscriberConnection, AckWaiter, Flusher, MemoryHolder
+  implements CommandContext, SubscriberConnection, AckWaiter, Flusher, MemoryHolder, BodyReader
 {
   readonly id: number
   readonly options: NsqdOptions
@@ -179,6 +187,8 @@ export class Session
    * IDENTIFY.
    */
   #identityBytes = 0
+  /** The unhandled input that is counted as a large body; 0 if there is none. */
+  #bodyBytes = 0
   #phase: Phase = 'open'
   /** What IDENTIFY granted, until its response has been sent and the upgrade begins. */
   #granted: Upgrades | undefined
@@ -304,9 +314,9 @@ export class Session
   }
 
   /** A job from the outbox is stored only once its topic has the settings for it. */
-  admitJob(topic: string, source: Buffer, start: number): boolean {
+  admitJob(topic: string, source: Buffer, start: number, end: number): boolean {
     this.#checkDeclared(topic)
-    const preparing = this.#host.prepareForJob?.(topic, source, start)
+    const preparing = this.#host.prepareForJob?.(topic, source, start, end)
     if (preparing !== undefined) this.#retryAfter(preparing, 'E_PUB_FAILED', 'PUB_EXT')
     return preparing === undefined
   }
@@ -636,6 +646,7 @@ export class Session
 
   #countMemory(): void {
     const { memory } = this.#host
+    if (this.#bodyBytes > 0 || this.#reader.heldBytes > FREE_BODY_BYTES) this.#countBody()
     if (this.#phase === 'closed') {
       memory.set(this, 0)
       return
@@ -644,6 +655,25 @@ export class Session
     const bytes = handshakeBytes + this.#reader.heldBytes + this.#transport.heldBytes
     const slices = this.#transport.heldSlices
     if (bytes !== this.heldBytes || slices !== undefined) memory.set(this, bytes, slices)
+  }
+
+  #countBody(): void {
+    const { bodies } = this.#host.memory
+    const bytes = this.#reader.heldBytes
+    // Fewer bytes belong to the next command, which must take its own turn.
+    if (bytes < this.#bodyBytes) {
+      bodies.release(this)
+      this.#bodyBytes = 0
+    }
+    // The input of a paused reader may be complete, and running it frees memory.
+    if (bytes <= Math.max(this.#bodyBytes, FREE_BODY_BYTES) || this.#reader.isPaused) return
+    this.#bodyBytes = bytes
+    if (!bodies.received(this, bytes)) this.#reader.setMemoryShort(true)
+  }
+
+  resumeBody(): void {
+    this.#reader.setMemoryShort(false)
+    this.#countMemory()
   }
 
   closeForMemory(): void {

@@ -17,6 +17,8 @@ export interface RestoredChannelsOptions {
     signal: AbortSignal,
     isRepeated: boolean,
   ): Promise<{ channels: readonly LiveChannel[]; isComplete: boolean }>
+  /** Those of other hosts, as `topic/channel`. */
+  readonly foreignChannels?: ReadonlySet<string> | undefined
   /** A node's settings and pauses; undefined if this node takes none from others. @throws {Error} */
   ask(node: string, topic: Topic): Promise<Answer> | undefined
 }
@@ -47,6 +49,7 @@ export class RestoredChannels {
     const all = this.#byTopic.get(topic.name) ?? []
     const nodeCount = new Set(all.map(({ node }) => node)).size
     for (const [text, copies] of groupBy(all, ({ channel }) => channel)) {
+      if (this.#options.foreignChannels?.has(`${topic.name}/${text}`) === true) continue
       const name = parseChannelName(text)
       const holders = new Set(copies.map(({ node }) => node)).size
       // A channel that only one of several nodes has is that node's own.

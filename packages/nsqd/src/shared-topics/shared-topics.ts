@@ -48,6 +48,7 @@ export class SharedTopics implements TopicWatcher {
     if (source === undefined && !isRestored) return
     const restored = new RestoredChannels({
       query: (signal, isRepeated) => lookupds.liveChannels(signal, isRepeated),
+      foreignChannels: lookupds.foreignChannels,
       ask: (node, topic) => lookupds.settingsOn(node, topic),
     })
     this.#catchUp = new CatchUp({

@@ -28,7 +28,7 @@ import { isFull } from '@tsq/protocol/system-errors'
 
 import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
 import type { Lag, Lags } from './lag.ts'
-import { hasOnlyScheduled } from '../unfinished.ts'
+import { countSchedules, hasOnlyScheduled } from '../unfinished.ts'
 import type { FlowMonitor } from '../flow/monitor.ts'
 import type { HttpConsumer } from '../receive/consumer.ts'
 import type { SharedNames } from '../shared-topics/shared-names.ts'
@@ -72,6 +72,7 @@ export interface StatsSource {
   readonly upMs: number
   readonly schedules: {
     readonly current: { readonly failing: readonly FailingSchedule[] } | undefined
+    readonly failingQueues: readonly Omit<FailingSchedule, 'name'>[]
   }
   /** Which percentiles of end-to-end latency are reported. */
   readonly percentiles: readonly number[]
@@ -96,7 +97,10 @@ export interface StatsSource {
     | undefined
   /** Undefined without `--gossip-address`. */
   readonly gossip: { readonly view: GossipView } | undefined
-  readonly lookupds?: { readonly reconnectedCount: number }
+  readonly lookupds?: {
+    readonly reconnectedCount: number
+    readonly foreignChannels?: ReadonlySet<string> | undefined
+  }
 }
 
 const MAX_FAILING = 100
@@ -118,7 +122,7 @@ export function statsSnapshot(
     filter.topic === undefined
       ? source.topics
       : source.topics.filter((topic) => topic.name === filter.topic)
-  const failing = filter.topic === undefined ? (source.schedules.current?.failing ?? []) : []
+  const failing = filter.topic === undefined ? failingIn(source.schedules) : []
   const reconnected = source.lookupds?.reconnectedCount ?? 0
   const isUnknown = filter.topic !== undefined && chosen.length === 0
   return {
@@ -184,6 +188,7 @@ function topicSnapshot(
   const missing = missingPartitions(broker, topic)
   const { includeChannels = true } = filter
   const { fingerprint } = topic.settings
+  const schedules = countSchedules(topic)
   const missingIds = topic.parts.reduce((sum, { intake }) => sum + intake.missingIdCount, 0)
   return {
     topic_name: topic.name,
@@ -239,6 +244,7 @@ function topicSnapshot(
     ...(replication === undefined ? {} : { replicated: replication.isReplicated(topic.name) }),
     ...(fingerprint !== undefined && { settings_fingerprint: fingerprint }),
     ...(fingerprint !== undefined && includeChannels && { setting_hashes: topic.settings.hashes }),
+    ...(schedules > 0 && { schedule_count: schedules }),
     ...(hasOnlyScheduled(topic) && { only_scheduled: true }),
     ...(topic.isUnlisted && { unlisted: true }),
     ...(sharedNames?.has(topic.name) === true && { for_all_nodes: true }),
@@ -338,6 +344,7 @@ function nodeSnapshot(
     includeLogTexts === true ? { ...line, text } : line,
   )
   const staging = unfinishedRestore?.()
+  const foreign = [...(source.lookupds?.foreignChannels ?? [])]
   return {
     memory_bytes: processStats().residentBytes,
     disk_bytes: parts.reduce((sum, { log }) => sum + log.diskBytes, 0),
@@ -346,6 +353,7 @@ function nodeSnapshot(
     largest_topics: largestTopics(topics),
     ...(nsqBytes > 0 && { nsq_file_bytes: nsqBytes }),
     ...(broker.deletedChannels.length > 0 && { deleted_channels: [...broker.deletedChannels] }),
+    ...(foreign.length > 0 && { foreign_channels: foreign }),
     ...(deletedTopics.length > 0 && { deleted_topics: deletedTopics }),
     disk_reserve_bytes: broker.reserve.bytes,
     disk_full: isFull(broker.failure()),
@@ -475,4 +483,9 @@ export interface StatsInSteps extends Omit<StatsSnapshot, 'topics' | 'producers'
   readonly flow?: Iterable<FlowSnapshot | undefined> | undefined
   readonly topics: Iterable<TopicSnapshot | undefined> | null
   readonly producers: Iterable<ClientSnapshot> | null
+}
+
+function failingIn({ current, failingQueues }: StatsSource['schedules']): FailingSchedule[] {
+  const ofQueues = failingQueues.map((one) => ({ ...one, name: one.topic, of_queue: true }))
+  return [...ofQueues, ...(current?.failing ?? [])]
 }

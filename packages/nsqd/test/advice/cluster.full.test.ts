@@ -29,6 +29,7 @@ import {
   publishTo,
   subscribe,
 } from '../cluster/support.ts'
+import { EVERY_SECOND, LoneQueue, QUEUE } from '../schedules/queue/lone-queue.ts'
 import { findingsOf } from '../support/status.ts'
 
 const finish = ({ respond }: Delivery) => respond('FIN')
@@ -493,6 +494,19 @@ testAdvice('SCHEDULE_FAILING.cause', async (follow) => {
     async () => {
       await cluster.change({ kind: 'set', values: { max_depth: null } })
       await timeline.pass(12_000)
+    },
+  )
+})
+
+testAdvice('SCHEDULE_FAILING.queue', async (follow) => {
+  const queue = await LoneQueue.start(SEED, { max_depth: 1 })
+  await queue.set('tick', EVERY_SECOND)
+  await queue.timeline.pass(6_000)
+  await follow(
+    () => findingsOf([queue.node]),
+    async () => {
+      await queue.send(`PUT /channel/declare?${QUEUE}`, { settings: { max_depth: 1_000 } })
+      await queue.timeline.pass(6_000)
     },
   )
 })

@@ -34,6 +34,11 @@ test("subscribe_only declares its own channel's defaults for events, and nothing
     const response = await fetch(`http://${nsqd.httpAddress}${target}`, { method, headers, body })
     assert.equal(response.status, status, `${line} ${await response.text()}`)
   }
+  const refused = await fetch(
+    `http://${nsqd.httpAddress}/channel/declare?topic=t&channel=other&events=true`,
+    { method: 'PUT', headers: { authorization: 'Bearer app' }, body: '{}' },
+  )
+  assert.match(await refused.text(), /subscribe_only/)
   for (const { settings } of topic.channels.values())
     assert.deepEqual([settings.maxAttempts, settings.ttl], [5, 'unset'])
   assert.equal(nsqd.broker.find('missing'), undefined)

@@ -132,6 +132,7 @@ test('a mistaken entry is an error that names the cause and quotes no password',
   const allowed = (entry: object) => [{ ...ann, authorizations: [{ topic: 't', ...entry }] }]
   for (const [users, expected] of [
     [[{ ...ann, name: 'ann:hunter2' }], /user 1 needs a name/],
+    [[{ ...ann, name: 'jürgen'.normalize('NFD') }], /user 1 needs a name.*combining accent/],
     [[ann, ann], /defined twice/],
     [[{ name: 'ann', password: 'hunter2' }], /write password_hash instead/],
     [[{ name: 'ann', password_hash: 'hunter2' }], /tsq hash-password/],

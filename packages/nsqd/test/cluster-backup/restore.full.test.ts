@@ -211,3 +211,23 @@ test('the id of a message from after the backup names none of the restored topic
   }
   assertDelivered(await consume(cluster), [0, 2])
 })
+
+test('a restore claims a shard 3 times while nodes take it back', async () => {
+  const { file } = await backedUp(1)
+  const restoreLosing = async (times: number) => {
+    const target = emptyCluster()
+    const { nats, timeline } = target
+    await startNodes(target)
+    const tool = new BackupTool(nats)
+    let left = times
+    // A node takes the shard back while the restore cannot reach NATS.
+    const onProgress = () => {
+      if (tool.link.cutUntilMs <= timeline.now && left-- > 0)
+        tool.link.cutUntilMs = timeline.now + 30_000
+    }
+    await timeline.wait(tool.restore(file, { onProgress }), 300_000)
+    return consume(target, 12_000)
+  }
+  assertDelivered(await restoreLosing(2), range(5, 20))
+  await assert.rejects(restoreLosing(3), /cannot write shard 0: .*another node.*incomplete/)
+})

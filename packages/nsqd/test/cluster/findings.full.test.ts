@@ -32,7 +32,7 @@ function reports({ listening }: SimulatedCluster) {
       flow: { snapshots: () => [] },
       lags: new Lags(clock),
       replication,
-      schedules: { current: schedules?.schedules },
+      schedules: { current: schedules?.schedules, failingQueues: [] },
     }
     const text = doAll(
       jsonInSteps(statsSnapshot({ version: '', startTime: 0, ...source } as never, FILTER)),

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import type { TopicName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
 import { SimulatedCluster } from './simulation/cluster.ts'
@@ -40,6 +41,19 @@ test('a node joins beside one of the minimum release', async () => {
   await cluster.timeline.pass(5_000)
   assert.deepEqual(cluster.history.violations, [])
   assert.deepEqual(added.coordinator.peers.lacking('migrates_number_keys'), [previous.name])
+})
+
+test('a header or several fields are refused as an id or a key while a node would misread them', async () => {
+  const cluster = new SimulatedCluster(SEED)
+  const previous = await addWithout(cluster, /,"message_fields"/)
+  const added = cluster.add()
+  await cluster.timeline.pass(5_000)
+  const check = (values: Record<string, string>) => () =>
+    added.coordinator.operations.checkSettings('t' as TopicName, values)
+  const refusal = new RegExp(`upgrade every nsqd first; too old: ${previous.name}`)
+  assert.throws(check({ dedupe_by: 'json:/source,json:/id' }), refusal)
+  assert.throws(check({ order_by: 'header:tenant' }), refusal)
+  assert.doesNotThrow(check({ dedupe_by: 'json:/id' }))
 })
 
 test('a node starts after one that was too old has been killed', async () => {

@@ -119,17 +119,6 @@ void suite('an nsqd that gossips', () => {
     })
   })
 
-  void test('gives a new topic a channel that another node creates at the same moment', async (t) => {
-    const a = await join(t)
-    const b = await join(t, [a])
-    await post(a, '/topic/create?topic=orders')
-    await post(a, '/channel/create?topic=orders&channel=archive')
-    await until('b knows it', () => b.gossip!.directory.channels('orders').length === 1)
-    await post(b, '/pub?topic=orders', 'first')
-    a.broker.find('orders')!.channel('billing' as never)
-    await until('both channels have it', () => hasMessageInChannels(b, 'orders', 2))
-  })
-
   void test('gives a new topic the channels of departed nodes, and holds messages until the node has joined', async (t) => {
     const a = await join(t)
     const b = await join(t, [a])

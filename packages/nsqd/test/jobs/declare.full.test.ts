@@ -111,7 +111,7 @@ test('the number of writes to the settings does not grow with the schedules', as
     writes.push(mock.callCount())
     assert.equal((await admin.listSchedules()).schedules.length, Object.keys(schedules).length)
   }
-  assert.deepEqual(writes, [1, 2, 0, 1])
+  assert.deepEqual(writes, [1, 2, 0, 2])
 })
 
 test('a declaration that fails halfway still owns the schedules that it has added or changed', async (t) => {

@@ -1,4 +1,4 @@
-// New topics whose channels no nsqlookupd can tell.
+// New topics whose channels are not known at once.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -6,12 +6,12 @@ import { test } from 'node:test'
 import type { Topic } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
-import { NewTopics } from '../../src/lookup/new-topics.ts'
+import { NewTopics, type NewTopicsOptions } from '../../src/lookup/new-topics.ts'
 import { consume, publish } from '../cluster-backup/support.ts'
 import { TOPIC } from '../cluster/simulation/clients.ts'
 import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
 
-async function withoutLookupd() {
+async function withoutLookupd(options: Partial<NewTopicsOptions> = {}) {
   const cluster = await SimulatedCluster.start(1, 1)
   const { broker, clock } = cluster.listening[0]!
   const { signal } = new AbortController()
@@ -20,6 +20,7 @@ async function withoutLookupd() {
     signal,
     requestTimeoutMs: 5_000,
     query: async () => false,
+    ...options,
   })
   return { cluster, broker, ask: (topic: Topic) => void newTopics.createChannels(topic) }
 }
@@ -48,4 +49,23 @@ test('the limit holds for all topics together, and the largest give up first', a
   assert.deepEqual(keeping(), [true, true, false])
   await cluster.timeline.pass(620_000)
   assert.deepEqual(keeping(), [false, false, false])
+})
+
+test('a new topic gets a channel that gossip reports within 50 ms of its first message', async () => {
+  const reported = ['archive']
+  const gossip = { joined: Promise.resolve(), directory: { durableChannels: () => reported } }
+  const { cluster, broker, ask } = await withoutLookupd({
+    gossip: gossip as never,
+    query: async () => true,
+  })
+  const topic = broker.topic('fresh' as TopicName)
+  ask(topic)
+  topic.intake.publish(Buffer.from('first'), 0, 5, 0)
+  await cluster.timeline.pass(49)
+  reported.push('billing')
+  await cluster.timeline.pass(2)
+  reported.push('late')
+  await cluster.timeline.pass(1_000)
+  const depthOf = (name: string) => topic.channels.get(name as ChannelName)?.stats().depth
+  assert.deepEqual(reported.map(depthOf), [1, 1, undefined])
 })

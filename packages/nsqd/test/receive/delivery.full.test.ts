@@ -84,6 +84,28 @@ test('the oldest request is filled first, and none beyond its max', async () => 
   ])
 })
 
+const receivedWith = async (bodyLength: number) => {
+  const { receive, publish } = setUp()
+  await publish('x'.repeat(bodyLength), 'y'.repeat(300_000))
+  return (await receive({ max: 2 })).messages
+}
+
+test('a response takes no further message once it has 1 MiB of JSON', async () => {
+  const overhead = JSON.stringify((await receivedWith(1))[0]).length - 1
+  assert.equal((await receivedWith(2 ** 20 - overhead - 1)).length, 2)
+  assert.equal((await receivedWith(2 ** 20 - overhead)).length, 1)
+})
+
+test('the messages that are read together with the last one add at most 256 KiB', async () => {
+  const { receive, publish } = setUp()
+  await publish(...Array.from({ length: 200 }, () => 'x'.repeat(10_000)))
+  const lengths = (await receive({ max: 200 })).messages.map((one) => JSON.stringify(one).length)
+  let [last, total] = [0, lengths[0]!]
+  while (total < 2 ** 20) total += lengths[++last]!
+  assert.ok(last < lengths.length, 'the response is not full')
+  assert.ok((lengths.length - last) * 10_000 <= 256 * 1024, `${lengths.length} messages`)
+})
+
 test('large messages end a response early, and every waiting request gets its share', async () => {
   const { begin, publish, pass } = setUp()
   const calls = Array.from({ length: 8 }, () => begin({ max: 100 }))
@@ -350,3 +372,10 @@ for (const backlog of [[], ['waiting']]) {
     assert.deepEqual([...reasons], backlog.length > 0 ? ['busy'] : [])
   })
 }
+
+test('10,000 requests wait, however many descriptors there are', async () => {
+  const { consumers, begin, receive } = setUp({}, { maxWaiting: () => Infinity })
+  Object.assign(consumers, { waitingCount: 9_999 })
+  assert.equal(begin().reply, undefined)
+  assert.equal((await receive()).message, 'TOO_MANY_RECEIVES')
+})

@@ -15,8 +15,8 @@ const origin = fc.record({
   node: fc.constantFrom('a:4151', '[::1]:4151', 'nsqd-0.nsqd.svc:0'),
 })
 
-test('a token needs no escapes, and gives back its lease and its origin', () => {
-  fc.assert(
+test('a token needs no escapes, and gives back its lease and its origin', async () => {
+  await fc.assert(
     fc.property(lease, origin, (one, from) => {
       const token = one + suffixOf(from)
       assert.equal(encodeURIComponent(token), token)
@@ -26,8 +26,8 @@ test('a token needs no escapes, and gives back its lease and its origin', () => 
   )
 })
 
-test('an altered token is refused, unless it is again one that needs no escapes', () => {
-  fc.assert(
+test('an altered token is refused, unless it is again one that needs no escapes', async () => {
+  await fc.assert(
     fc.property(lease, origin, fc.nat(120), fc.string({ minLength: 1 }), (one, from, at, text) => {
       const token = one + suffixOf(from)
       const altered = token.slice(0, at) + text + token.slice(at + 1)

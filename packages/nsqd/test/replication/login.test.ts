@@ -14,9 +14,9 @@ function loginOf(options: Partial<LoginOptions>, url = 'nats://a'): unknown {
   return authenticatorsFor(parseNatsAddress(url)!, { credentials: '', ...options })[0]?.('nonce')
 }
 
-void test('any percent-encoded login in a URL is read, and is never shown', () => {
+void test('any percent-encoded login in a URL is read, and is never shown', async () => {
   const word = fc.string({ unit: 'grapheme', minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(word, word, (user, pass) => {
       const url = `tls://${encodeURIComponent(user)}:${encodeURIComponent(pass)}@[::1]:4223`
       assert.deepEqual(loginOf({}, url), { user, pass })

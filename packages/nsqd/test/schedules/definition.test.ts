@@ -110,11 +110,15 @@ const kindOf = (given: object) => doubtsOf(parse({ cron: '@daily', ...given }))[
 test('what means something else elsewhere is ambiguous, or gets a warning', () => {
   const cases: [isAmbiguous: boolean | undefined, zones: string[], patterns: string[]][] = [
     [true, ['BST', 'ist', 'CST', 'AST'], ['0 2 * * ? *', '0 2 ? * * *']],
-    [false, ['EST', 'PST', 'Etc/GMT+5'], ['0 0 1-7 * */7', '0 0 */2 * mon', '0 0 2 ? * 2']],
+    [
+      false,
+      ['EST', 'PST', 'Etc/GMT+5'],
+      ['0 0 1-7 * */7', '0 0 */2 * mon', '0 0 2 ? * 2', '0 0 1 * 1'],
+    ],
     [
       undefined,
       ['utc', 'CET', 'Japan'],
-      ['0 0 2 * * ?', '0 2 ? * mon#2', '0 0 */2 * *', '0 0 1 * 1'],
+      ['0 0 2 * * ?', '0 2 ? * mon#2', '0 0 */2 * *', '0 0 1 * +1'],
     ],
   ]
   for (const [isAmbiguous, zones, patterns] of cases) {

@@ -29,6 +29,13 @@ test('a request without a response is repeated only if it has certainly not been
   assert.throws(() => isAddedAgain({ runCount: 0 }), /not confirmed/)
 })
 
+test('100 manual runs wait for a schedule', () => {
+  const entry = entryWith({})
+  for (let i = 0; i < 100; i++) new ManualRun().addTo(entry, 100)
+  assert.throws(() => new ManualRun().addTo(entry, 100), /100 runs are waiting already/)
+  assert.equal(entry.requests.length, 100)
+})
+
 test('a request that conflicts with another of the same millisecond is added after it', () => {
   const request = new ManualRun()
   request.addTo(entryWith({}), 100)

@@ -77,3 +77,9 @@ test('a renewal names a cancelled job, which a requeue then ends', async (t) => 
   client.command(`REQ ${lease} 0`)
   assert.deepEqual([(await find()).state, client.messages], ['cancelled', []])
 })
+
+test('a progress that is not UTF-8 is refused', async (t) => {
+  const { client, lease } = await withLease(t)
+  client.command(`PROGRESS ${lease}`, Buffer.from('"München"', 'latin1'))
+  assert.match((await client.next()).text, /^E_BAD_BODY PROGRESS the progress is not UTF-8 text/)
+})

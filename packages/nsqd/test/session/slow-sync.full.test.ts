@@ -2,9 +2,11 @@ import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
+import { ManualClock } from '@tsq/broker'
 import { Client, until } from '@tsq/testing'
 
 import type { Nsqd } from '../../src/index.ts'
+import { finishPublishes } from '../../src/session/pending-publishes.ts'
 import { NodeFiles } from '../../src/system/node-files.ts'
 import { call } from '../support/http.ts'
 import { runNsqd } from '../support/nsqd.ts'
@@ -70,6 +72,27 @@ void test('a shutdown closes the connection once the grace period has passed', a
   assert.deepEqual(client.frames, [])
   endSyncs()
   await closed
+})
+
+void test('a shutdown waits for a slow sync until the end of the grace period, and no longer', async (t) => {
+  const { nsqd, endSyncs } = await slowNode(t)
+  const { broker } = nsqd
+  const clock = new ManualClock()
+  const mocks = [
+    t.mock.method(broker.clock, 'now', () => clock.now()),
+    t.mock.method(broker.clock, 'after', (ms: number, run: () => void) => clock.after(ms, run)),
+  ]
+  let hasEnded = false
+  void finishPublishes(broker, [] as never, clock.now() + 1_000).then(() => (hasEnded = true))
+  const states: boolean[] = []
+  for (const ms of [980, 19, 1]) {
+    clock.advance(ms)
+    await nextTurn()
+    states.push(hasEnded)
+  }
+  for (const { mock } of mocks) mock.restore()
+  endSyncs()
+  assert.deepEqual(states, [false, false, true])
 })
 
 void test('the error for an invalid command waits behind the OK of a slow publish', async (t) => {

@@ -87,7 +87,7 @@ export class FakeNsqlookupd implements AsyncDisposable {
     socket.on('error', () => undefined).on('close', () => this.sockets.delete(socket))
     let held = Buffer.alloc(0)
     let hasMagic = false
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       held = Buffer.concat([held, bytes])
       if (!hasMagic && held.length >= 4) {
         this.received.push(`connect ${JSON.stringify(held.toString('latin1', 0, 4))}`)

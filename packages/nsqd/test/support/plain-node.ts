@@ -7,6 +7,7 @@ import { jobSettingsOn } from '../../src/declare/job-settings.ts'
 import { FlowMonitor } from '../../src/flow/monitor.ts'
 import type { NsqdOptions } from '../../src/options/options.ts'
 import { openLocal, type OpenSchedules } from '../../src/schedules/open.ts'
+import { QueueSchedules } from '../../src/schedules/queue/queue-schedules.ts'
 import { type Sessions, sessionsFor } from '../../src/session/sessions.ts'
 import type { Transport } from '../../src/session/transport.ts'
 
@@ -18,6 +19,7 @@ export class PlainNode {
   readonly broker: Broker
   readonly flow: FlowMonitor
   readonly sessions: Sessions
+  readonly queueSchedules: QueueSchedules
   readonly replication = undefined
   readonly notes: string[] = []
   schedules: OpenSchedules | undefined
@@ -39,6 +41,11 @@ export class PlainNode {
       { files, clock, random: () => random.next(), logger },
     )
     this.flow = new FlowMonitor(this.broker)
+    this.queueSchedules = new QueueSchedules({
+      ...options,
+      broker: this.broker,
+      maxSleepMs: 15_000,
+    })
     this.sessions = sessionsFor(this.broker, {
       options,
       logger,
@@ -71,6 +78,7 @@ export class PlainNode {
   async stop(): Promise<void> {
     await waitOutGrace(this.broker, this.#options.shutdownGraceMs, undefined)
     this.#stopping.abort()
+    this.queueSchedules.stop()
     await this.schedules?.close()
     this.broker.isStopping = true
     this.flow.close()

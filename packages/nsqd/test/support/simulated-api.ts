@@ -26,7 +26,10 @@ import type { SimulatedNode } from '../cluster/simulation/node.ts'
 /** Above the ids of the node's TCP sessions. */
 const FIRST_SUBSCRIBER_ID = 1_000_000
 
-type ServedNode = Pick<SimulatedNode, 'broker' | 'flow' | 'name' | 'notes' | 'schedules' | 'stop'> &
+type ServedNode = Pick<
+  SimulatedNode,
+  'broker' | 'flow' | 'name' | 'notes' | 'schedules' | 'queueSchedules' | 'stop'
+> &
   Pick<HttpHost, 'replication'>
 
 /** What a node has only if clients find it on a simulated network. */
@@ -48,6 +51,10 @@ export class SimulatedApi {
     const schedules = {
       localNames: [],
       open: async () => node.schedules!.schedules,
+      ofQueues: () => node.queueSchedules!,
+      get failingQueues() {
+        return node.queueSchedules?.failing ?? []
+      },
       get current() {
         return node.schedules?.schedules
       },

@@ -15,6 +15,7 @@ import {
 
 import type { FlowMonitor } from '../../src/flow/monitor.ts'
 import type { OpenSchedules } from '../../src/schedules/open.ts'
+import type { QueueSchedules } from '../../src/schedules/queue/queue-schedules.ts'
 import { Lags } from '../../src/stats/lag.ts'
 import { jsonInSteps } from '../../src/stats/long-text.ts'
 import { findRemovedFiles, statsSnapshot } from '../../src/stats/snapshot.ts'
@@ -27,6 +28,7 @@ export interface StatusNode {
   readonly flow: FlowMonitor
   readonly replication?: Replication | undefined
   readonly schedules?: OpenSchedules | undefined
+  readonly queueSchedules?: QueueSchedules | undefined
   /** The readings of its volume. Without them, it reports nothing about the node itself. */
   readonly volume?: {
     free: number
@@ -37,7 +39,14 @@ export interface StatusNode {
   }
 }
 
-export function statsOf({ broker, flow, replication, schedules, volume }: StatusNode) {
+export function statsOf({
+  broker,
+  flow,
+  replication,
+  schedules,
+  queueSchedules,
+  volume,
+}: StatusNode) {
   const failure = broker.failure()
   const source = {
     version: '',
@@ -52,7 +61,7 @@ export function statsOf({ broker, flow, replication, schedules, volume }: Status
     nsqFileBytes: () => volume?.nsqBytes,
     lags: new Lags(broker.clock),
     replication,
-    schedules: { current: schedules?.schedules },
+    schedules: { current: schedules?.schedules, failingQueues: queueSchedules?.failing ?? [] },
   }
   const filter = { ...FILTER, includeMemory: volume !== undefined }
   const removed = filter.includeMemory ? doAll(findRemovedFiles(source as never)) : []

@@ -3,6 +3,15 @@ import { test } from 'node:test'
 
 import { segmentLimit, shareDescriptors } from '../../src/system/descriptors.ts'
 
+const withRest = (rest: number) => shareDescriptors(rest + 512 + 64, 0).http
+
+test('the shares are those that the reference states', () => {
+  const [low, high] = [shareDescriptors(1_024, 0), shareDescriptors(65_536, 0)]
+  assert.deepEqual([low.tcp, low.http, Math.round(high.tcp / 1_000)], [336, 56, 49])
+  assert.deepEqual([65_535, 65_536, 65_544].map(withRest), [8_191, 8_192, 8_192])
+  assert.deepEqual(shareDescriptors(1_024 + 288, 0, true), low)
+})
+
 test('segments, connections and a reserve fit within the descriptor limit', () => {
   for (const limit of [256, 1_024, 4_096, 20_000, 1_048_576]) {
     for (const maxOpenFiles of [0, 16, 512, 100_000]) {

@@ -297,7 +297,9 @@ void suite('an nsqd does not start', () => {
     const message = /client\.key is not the key of --tls-cert=.*server\.pem: .*key values mismatch/
     await assert.rejects(Nsqd.start(options), { message })
     const swapped = { tlsCert: certificates.cert, tlsKey: certificates.ca }
-    await assert.rejects(Nsqd.start(swapped), { message: /--tls-key=.*ca\.pem: / })
+    await assert.rejects(Nsqd.start(swapped), {
+      message: /--tls-key=.*ca\.pem: no PEM private key found/,
+    })
   })
 })
 

@@ -210,8 +210,8 @@ function channelOf(text: string) {
   return name
 }
 
-test('any run of calls leaves the registry as the model', () => {
-  fc.assert(
+test('any run of calls leaves the registry as the model', async () => {
+  await fc.assert(
     fc.property(fc.array(call, { maxLength: 60 }), (calls) => {
       const [model, real] = [new Model(), new Real()]
       for (const each of calls) {

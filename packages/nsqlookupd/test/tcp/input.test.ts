@@ -28,13 +28,13 @@ function readAll(chunks: readonly Buffer[]): string[] {
   return seen
 }
 
-test('the result does not depend on how the input is fragmented', () => {
+test('the result does not depend on how the input is fragmented', async () => {
   const item = fc.record({
     line: fc.stringMatching(/^[A-Z]{0,20}$/),
     body: fc.uint8Array({ maxLength: 700 }),
   })
   const cuts = fc.array(fc.integer({ min: 1, max: 400 }), { minLength: 1, maxLength: 50 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(item, { maxLength: 12 }), cuts, (items, sizes) => {
       const parts = items.flatMap(({ line, body }) => {
         const length = Buffer.alloc(4)

@@ -34,6 +34,37 @@ test('an endless line is answered and cut off', TIMEOUT, async () => {
   await assertUnmoved(lookupd, good)
 })
 
+test('a line has up to 4,096 bytes', TIMEOUT, async () => {
+  await using lookupd = await startLookupd()
+  using peer = await Peer.identified(lookupd.tcpAddress)
+  assert.equal(await peer.command('PING'.padEnd(4_095)), 'OK')
+  assert.match((await peer.command('PING'.padEnd(4_096)))!, /line too long/)
+})
+
+test('IDENTIFY has up to 64 KiB, and 1,024 characters per field', TIMEOUT, async () => {
+  await using lookupd = await startLookupd()
+  const responseTo = async (hostnameLength: number, bytes: number) => {
+    using peer = await Peer.connect(lookupd.tcpAddress)
+    peer.send('  V1')
+    const identity = { ...IDENTITY, hostname: 'h'.repeat(hostnameLength) }
+    peer.send(identifyBytes(JSON.stringify(identity).padEnd(bytes)))
+    return String(await peer.response())
+  }
+  assert.match(await responseTo(1_024, 65_536), /"tcp_port"/)
+  assert.match(await responseTo(1_025, 65_536), /^E_BAD_BODY .*1025 > 1024/)
+  assert.match(await responseTo(1_024, 65_537), /^E_BAD_BODY .*body size/)
+})
+
+test('/debug shows up to 250,000 registrations', TIMEOUT, async (t) => {
+  await using lookupd = await startLookupd()
+  let count = 250_000
+  t.mock.getter(lookupd.registry, 'registrationCount', () => count)
+  assert.equal((await callApi(lookupd, '/debug')).status, 200)
+  count += 1
+  const { status, body } = await callApi(lookupd, '/debug')
+  assert.deepEqual([status, body], [503, '{"message":"TOO_MANY_REGISTRATIONS"}'])
+})
+
 test('garbage is answered and cut off', TIMEOUT, async () => {
   await using lookupd = await startLookupd()
   using good = await bystander(lookupd)

@@ -1,6 +1,7 @@
 // Keeps the order of rows without a `key`, for a topic that reads its key from the body.
 // See docs/dev/jobs.md#the-outbox.
 
+import { isBeyondOnePointer } from '@tsq/protocol'
 import { valueInBody } from '@tsq/admin/api'
 
 import type { Row } from '../sql/table.ts'
@@ -12,7 +13,7 @@ const LONG_INTEGER = /^-?[1-9]\d{15,}$/
 
 /** What the relay can find out about a topic. */
 export interface TopicFacts {
-  /** Its values of `order_by` that point into the body. Empty if they cannot be read. Never rejects. */
+  /** Its values of `order_by` that name fields of a message. Empty if they cannot be read. Never rejects. */
   orderPointersOf(topic: string): Promise<readonly string[]>
   /** False until a publish has been acknowledged. */
   isPartitioned(topic: string): boolean
@@ -35,7 +36,7 @@ export class RowOrder {
     const keyless = rows.filter(({ key }) => key === null)
     const read = async (topic: string): Promise<void> => {
       const [pointer, ...others] = (await this.#facts?.orderPointersOf(topic)) ?? []
-      if (pointer === undefined || others.length > 0) return
+      if (pointer === undefined || others.length > 0 || isBeyondOnePointer(pointer)) return
       this.#keyedTopics.add(topic)
       for (const row of keyless) {
         const key = row.topic === topic && valueInBody(pointer, row.body ?? row.bytes ?? '')

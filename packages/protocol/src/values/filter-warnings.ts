@@ -37,16 +37,16 @@ export function filterWarnings(text: string): string[] {
 }
 
 /** The name cannot be compared without its case, since that would change what a stored filter selects. */
-function headerWarning(field: string): string | undefined {
+export function headerWarning(field: string): string | undefined {
   const name = /^header:(.*)/i.exec(field)?.[1]?.slice(0, MAX_SHOWN)
   if (name === undefined || name === name.toLowerCase()) return undefined
-  return `the name ${name} is case-sensitive, and the HTTP header X-Nsqext-${name} is stored as ${name.toLowerCase()}; use the lower case in the filter and in all publishers`
+  return `the name ${name} is case-sensitive, and the HTTP header X-Nsqext-${name} is stored as ${name.toLowerCase()}; use the lower case here and in all publishers`
 }
 
 /** Why a valid JSON pointer may find nothing, and the pointer that was probably meant. */
 export function pointerWarning(pointer: string): string | undefined {
   if (/,\s*(?:json:)?\//.test(pointer))
-    return `${shown(pointer)} is read as one pointer; write only one`
+    return `${shown(pointer)} is read as one pointer; begin each field with json:`
   if (/\/\*(?:\/|$)|\[\*?\]/.test(pointer))
     return `${shown(pointer)} is read literally, since a pointer has no wildcards; write an index, as in json:/items/0/sku`
   if (!/\.|\[\d+\]|\/\/|[/\s*^$]$/.test(pointer)) return undefined

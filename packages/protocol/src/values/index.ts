@@ -17,7 +17,7 @@ export {
   splitAddresses,
 } from './address.ts'
 export { formatDuration, parseDuration } from './duration.ts'
-export { filterWarnings, pointerMeantBy, pointerWarning } from './filter-warnings.ts'
+export { filterWarnings, headerWarning, pointerMeantBy, pointerWarning } from './filter-warnings.ts'
 export type { ValueKind } from './kind.ts'
 export { nearest, suggestion } from './nearest.ts'
 export { parseBoolean, parseCount, parseInteger, parseNumber } from './scalars.ts'

@@ -26,11 +26,13 @@ export const JOB_ADVICE: Advice = {
   ...RECORDS,
   [`${RUN_TIME_NAMES} timeoutMs`]: OWN_RUN_TIME,
   'jobId taskId messageId idempotencyKey': 'write id',
-  'deduplication debounce singletonKey unique':
+  'deduplication debounce unique':
     'write id, with reuseId: true if the id is free once its job has ended',
+  singletonKey:
+    "to run such jobs one at a time, write key, and give the queue orderBy: 'key'; to drop a job while another is pending, write id, with reuseId: true",
   'delayMs countdown eta runAt startAfter delayUntil processAt at':
     "write delay: '10m', or delay: date",
-  'repeat cron every pattern': "give the queue schedules: { nightly: { cron: '0 2 * * *', data } }",
+  'repeat cron every pattern': "call queue.schedule(id, { cron: '0 2 * * *', data })",
   'ttl ttlMs expires expiration': EXPIRY,
   'group groupId partitionKey routingKey':
     "write key, and give the queue orderBy: 'key' or fairBy: 'key'",
@@ -38,9 +40,22 @@ export const JOB_ADVICE: Advice = {
   'opts options': "write a job's options beside its data: { data, id, delay }",
   'payload body args': 'write data',
   lifo: 'write priority, whose lowest value starts first',
-  'parent children dependsOn': 'no job waits for another; let a handler add the next job',
+  'parent dependsOn dependencies chord flow':
+    'add the job that waits together with the others: add(data, { children: [{ name, data }] })',
+  'failParentOnFailure ignoreDependencyOnFailure removeDependencyOnFailure continueParentOnFailure':
+    'a parent runs once every child has ended, and job.children() shows which are dead',
   'headers metadata': "put such values in the job's data",
   'tx trx client db': 'write transaction',
+}
+
+export const CHILD_ADVICE: Advice = {
+  ...JOB_ADVICE,
+  'id jobId taskId messageId idempotencyKey deduplication debounce singletonKey unique reuseId replace':
+    "nsqd names a child; the parent's id makes the whole add safe to repeat",
+  children: "a child has none; let the parent's handler add the next stage",
+  'queueName queue': "a child is in its parent's queue",
+  'opts options': "write a child's options beside its data: { data, name, attempts }",
+  'transaction tx trx client db': 'give the transaction to the parent',
 }
 
 export const QUEUE_ADVICE: Advice = {
@@ -95,6 +110,11 @@ export const RESULT_ADVICE: Advice = { 'timeoutMs ttl wait': "write timeout: '30
 
 export const WATCH_ADVICE: Advice = {
   'timeout timeoutMs': 'write signal: AbortSignal.timeout(ms)',
+}
+
+export const LIST_SCHEDULES_ADVICE: Advice = {
+  'start end offset page cursor': "write limit, and after with the previous page's next",
+  'where filter match': "write prefix: 'digest:'",
 }
 
 export const LIST_ADVICE: Advice = {

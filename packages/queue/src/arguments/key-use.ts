@@ -29,7 +29,7 @@ export class KeyUseCheck {
   }
 
   /** Whether a job has a key for which no use is known. */
-  isInDoubt(jobs: readonly NewJob[]): boolean {
+  isInDoubt(jobs: readonly Pick<NewJob, 'key'>[]): boolean {
     if (this.#isUsed || jobs.every(({ key }) => key === undefined)) return false
     return !this.#connector.groupsJobs
   }

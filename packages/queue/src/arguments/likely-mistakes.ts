@@ -1,6 +1,7 @@
 // Warnings about calls that are valid, but that the habits of other queues make likely mistakes.
 
 import type { Message } from '@tsq/client'
+import { withoutByteOrderMark } from '@tsq/protocol'
 import { isOptions, lacking, warnOnce } from '@tsq/protocol/calls'
 
 /** What a template makes of a value that is missing or is an object. */
@@ -142,7 +143,7 @@ function explainFields(target: object, body: string, subject: string, advice: st
 function fieldsIn(body: string): string[] {
   if (body.length > MAX_EXPLAINED_LENGTH || !body.startsWith('{')) return []
   try {
-    return Object.keys(JSON.parse(body) as object)
+    return Object.keys(JSON.parse(withoutByteOrderMark(body)) as object)
   } catch {
     // The handler gets this error when it reads the data.
     return []

@@ -1,5 +1,6 @@
 // Warns if a queue's first job lacks the value by which the queue orders or shares out its jobs.
 
+import { fieldsOf } from '@tsq/protocol'
 import { warnOnce } from '@tsq/protocol/calls'
 
 import type { QueueConnector } from '../connector.ts'
@@ -30,13 +31,14 @@ function warnOfMissingKey(option: string, source: string | undefined, job: NewJo
       option,
       `${option}: 'key' reads the option key of add, and not the data; write add(data, { key }), or ${option}: 'json:/key'`,
     )
-  if (
-    source?.startsWith(POINTER_PREFIX) &&
-    !hasKeyAt(source.slice(POINTER_PREFIX.length), job.body)
+  const missing = fieldsOf(source ?? '').find(
+    (field) =>
+      field.startsWith(POINTER_PREFIX) && !hasKeyAt(field.slice(POINTER_PREFIX.length), job.body),
   )
+  if (missing !== undefined)
     warnOnce(
       option,
-      `a job's data has no string or number at ${JSON.stringify(source)}, so ${option} does not apply to that job; the path starts at the data, as in 'json:/customer/id' for { customer: { id } }`,
+      `a job's data has no string or number at ${JSON.stringify(missing)}, so ${option} does not apply to that job; the path starts at the data, as in 'json:/customer/id' for { customer: { id } }`,
     )
 }
 

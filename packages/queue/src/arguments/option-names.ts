@@ -30,15 +30,23 @@ export function withOptionNames(error: Error, options: QueueOptions): Error {
     if (isGiven && new RegExp(`INVALID_SETTING (.*; )?${setting}[=:]`).test(error.message))
       names.push(option)
   }
-  for (const [option, field] of Object.entries(SCHEDULE_FIELDS)) {
-    if (new RegExp(`INVALID_SCHEDULE: (invalid )?${field} `).test(error.message))
-      names.push(`${option} of a schedule`)
-  }
+  names.push(...scheduleOptionsIn(error))
   if (names.includes('retry') && !names.includes('attempts') && typeof options.retry !== 'string')
     names.push('and attempts for the number of runs')
   if (options.connection === undefined && error.message.includes(DEFAULT_ADDRESS))
     names.push(MISSING_CONNECTION)
   return withNames(error, names)
+}
+
+/** Changes and returns the error with which nsqd has refused a schedule. */
+export function withScheduleOptionNames(error: Error): Error {
+  return withNames(error, scheduleOptionsIn(error))
+}
+
+function scheduleOptionsIn({ message }: Error): string[] {
+  return Object.entries(SCHEDULE_FIELDS)
+    .filter(([, field]) => new RegExp(`INVALID_SCHEDULE:? (invalid )?${field} `).test(message))
+    .map(([option]) => `${option} of a schedule`)
 }
 
 /** Changes and returns the error with which nsqd has refused a job. */

@@ -16,9 +16,11 @@ import {
 import { warnOfMissingPart } from '../arguments/likely-mistakes.ts'
 import { checkNames, checkText, limitProblems, refuse, unknownIn } from '../options.ts'
 import { checkConcurrency } from '../worker.ts'
-import type { ConsumeOptions, EventBusOptions, EventHandler, EventOptions } from './types.ts'
+import type { ConsumeBatchOptions, ConsumeOptions, EventBusOptions, EventOptions } from './types.ts'
 
 const OPTIONS = expecting('options', RULES.object, { isOptional: true })
+const MAX_BATCH_SIZE = 1_000
+const MAX_BATCH_WAIT_MS = 60_000
 const NAME_RULE = '1 to 64 letters, digits, ".", "_" and "-"'
 const IN_TOPOLOGY = 'that is a setting of the topic or channel; put it in the file for "tsq apply"'
 const SETTINGS = 'orderBy dedupeBy filter attempts retry rate settings'
@@ -42,6 +44,7 @@ const PUBLISH_ADVICE: Advice = {
 
 const CONSUME_ADVICE: Advice = {
   'maxInFlight prefetch': 'write concurrency',
+  'batch batchSize size': 'call consumeBatch(), which takes size and waitMs',
   'fromBeginning offset startAt': "write from: 'beginning', or from: '2h'",
   schema: 'pass { topic, schema } as the topic',
   'closeTimeoutMs shutdownTimeout': 'give the bus the option closeTimeoutMs',
@@ -56,6 +59,7 @@ export const BUS_API = {
     ready: [],
     publish: ['topic', 'value', OPTIONS],
     consume: ['topic', 'channel', 'handler', OPTIONS],
+    consumeBatch: ['topic', 'channel', 'handler', OPTIONS],
     close: [],
   },
   rejecting: ['close'],
@@ -75,6 +79,7 @@ export const BUS_API = {
   },
   lacks: {
     'subscribe listen run work': 'call consume(topic, channel, handler)',
+    runBatch: 'call consumeBatch(topic, channel, handler)',
     'send add produce publishJson': 'call publish(topic, value)',
     declare: 'apply a topology file with "tsq apply", or call Admin.declare',
     'connect start': 'call ready(); every call also waits for that by itself',
@@ -133,20 +138,36 @@ export function labelOf(option: 'id' | 'key', given: EventOptions['id']): string
 /** @throws {ArgumentError} */
 export function checkConsume(
   channel: string,
-  handler: EventHandler<never>,
+  handler: (received: never) => unknown,
   options: ConsumeOptions,
+  method: 'consume' | 'consumeBatch' = 'consume',
 ): void {
   if (typeof channel !== 'string' || parseChannelName(channel) === undefined)
-    refuse(`write consume(topic, channel, handler); the channel names the service, in ${NAME_RULE}`)
+    refuse(
+      `write ${method}(topic, channel, handler); the channel names the service, in ${NAME_RULE}`,
+    )
   if (typeof handler !== 'function')
     refuse(
-      `the handler must be a function, not ${kindOf(handler)}; write consume(topic, channel, handler, options)`,
+      `the handler must be a function, not ${kindOf(handler)}; write ${method}(topic, channel, handler, options)`,
     )
-  const problem = handlerProblem('bus.consume', 'message', handler)
+  const isBatch = method === 'consumeBatch'
+  const problem = handlerProblem(`bus.${method}`, isBatch ? 'messages' : 'message', handler)
   if (problem !== undefined) refuse(problem)
-  checkNames(options, ['concurrency', 'from'], CONSUME_ADVICE)
+  checkNames(
+    options,
+    ['concurrency', 'from', ...(isBatch ? ['size', 'waitMs'] : [])],
+    CONSUME_ADVICE,
+  )
   const { concurrency = 1, from } = options
   checkConcurrency(concurrency)
   if (from !== undefined && typeof from !== 'string' && !(from instanceof Date))
     refuse(`from must be a position such as '2h', or a Date, not ${kindOf(from)}`)
+}
+
+/** @throws {ArgumentError} */
+export function checkBatch({ size = 1, waitMs = 0 }: ConsumeBatchOptions): void {
+  if (!Number.isInteger(size) || size < 1 || size > MAX_BATCH_SIZE)
+    refuse(`size must be an integer from 1 to ${MAX_BATCH_SIZE}`)
+  if (!Number.isInteger(waitMs) || waitMs < 0 || waitMs > MAX_BATCH_WAIT_MS)
+    refuse(`waitMs must be an integer from 0 to ${MAX_BATCH_WAIT_MS}`)
 }

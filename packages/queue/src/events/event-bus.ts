@@ -13,19 +13,30 @@ import { CLOSE_STEP_MS, QueueConnector } from '../connector.ts'
 import { DrainWatcher } from '../draining.ts'
 import { OpenCalls } from '../open-calls.ts'
 import { QueueReporter } from '../reporter.ts'
-import type { JobHandler, QueueWorker } from '../types.ts'
-import { Worker } from '../worker.ts'
-import { BUS_API, checkBusOptions, checkConsume, checkTopic, NEW_BUS } from './arguments.ts'
+import type { JobHandler } from '../types.ts'
+import { type BatchSettings, Worker } from '../worker.ts'
+import {
+  BUS_API,
+  checkBatch,
+  checkBusOptions,
+  checkConsume,
+  checkTopic,
+  NEW_BUS,
+} from './arguments.ts'
 import { labelCheckOf } from './labels.ts'
 import { EventPublisher } from './publisher.ts'
 import type {
+  ConsumeBatchOptions,
   ConsumeOptions,
+  EventBatchHandler,
+  EventConsumer,
   EventBusEvents,
   EventBusOptions,
   EventHandler,
   EventOptions,
 } from './types.ts'
 
+const DEFAULT_BATCH_SIZE = 100
 const MAX_CALLS = 100_000
 /** How long a test's clock waits for the bus. */
 const CLOCK_WAIT_MS = 2_000
@@ -131,20 +142,50 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
     channel: string,
     handler: EventHandler<Data>,
     options: ConsumeOptions = {},
-  ): QueueWorker {
+  ): EventConsumer {
     if (this.#closing !== undefined) throw closedError()
-    const name = checkTopic(topic)
+    checkTopic(topic)
     checkConsume(channel, handler, options)
+    return this.#start(topic, channel, options, explainingFirst(handler))
+  }
+
+  /**
+   * Like {@link consume}, with a handler that gets several events at once. With `order_by`, a batch
+   * has at most one event of each key. The handler may settle single events. If it throws, it is
+   * called again with parts of the batch until the bad events fail alone.
+   */
+  consumeBatch<Data = unknown>(
+    topic: string | TypedTopic<unknown, Data>,
+    channel: string,
+    handler: EventBatchHandler<Data>,
+    options: ConsumeBatchOptions = {},
+  ): EventConsumer {
+    if (this.#closing !== undefined) throw closedError()
+    checkTopic(topic)
+    checkConsume(channel, handler, options, 'consumeBatch')
+    checkBatch(options)
+    const { size = DEFAULT_BATCH_SIZE, waitMs } = options
+    const batch = { size, waitMs, handle: handler }
+    return this.#start(topic, channel, options, (message) => handler([message]), batch)
+  }
+
+  #start<Data>(
+    topic: string | TypedTopic<unknown, Data>,
+    channel: string,
+    options: ConsumeOptions,
+    handler: EventHandler<Data>,
+    batch?: BatchSettings<Data>,
+  ): EventConsumer {
+    const name = typeof topic === 'string' ? topic : topic.topic
     const { concurrency = 1, from } = options
     const connector = new QueueConnector(name, { ...this.#options, channel }, this.#events, {
       declaration: { events: true, from },
     })
     const schema = typeof topic === 'string' ? undefined : topic.schema
-    const explained = explainingFirst(handler)
     const onEventLabel = labelCheckOf(name, connector)
     const handle: JobHandler<Data> = ({ message }) => {
       message.onEventLabel = onEventLabel
-      return explained(message)
+      return handler(message)
     }
     const worker: Worker<Data> = new Worker(connector, {
       options: { topic: name, schema, closeTimeoutMs: this.#options.closeTimeoutMs, leases: true },
@@ -152,6 +193,7 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
       resultSchema: undefined,
       hasUnnamedSchedule: false,
       findHandler: () => handle,
+      batch,
       // Only a job can ask for a hold, and a handler gets the message.
       hold: () => Promise.resolve(),
       wantsCompleted: () => false,

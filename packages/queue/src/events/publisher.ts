@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 
 import { type KeyReading, type KeyRules, TopicKeys, valueInBody } from '@tsq/admin/api'
 import { ArgumentError, type Body, type TypedTopic } from '@tsq/client'
-import { fallbackIdOf, parseExactJson } from '@tsq/protocol'
+import { fallbackIdOf, isBeyondOnePointer, parseExactJson } from '@tsq/protocol'
 import { jsonText } from '@tsq/protocol/calls'
 
 import { delayMsOf } from '../arguments/delay.ts'
@@ -102,6 +102,7 @@ function routingKeyOf(
 ): string | undefined {
   if (rules === undefined || rules.orderPointers.length > 1) return topic
   const [pointer] = rules.orderPointers
+  if (isBeyondOnePointer(pointer ?? (id === undefined ? rules.dedupeBy : 'id'))) return topic
   return (pointer && valueInBody(pointer, body)) ?? id ?? valueInBody(rules.dedupeBy, body)
 }
 

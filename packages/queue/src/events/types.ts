@@ -1,6 +1,6 @@
 import type { Message, MessageHeaders } from '@tsq/client'
 
-import type { Duration, QueueOptions } from '../types.ts'
+import type { Duration, QueueOptions, QueueWorker } from '../types.ts'
 
 /** The options of an {@link EventBus}. They mean what they do for a `Queue`. */
 export type EventBusOptions = Pick<
@@ -26,6 +26,27 @@ export interface ConsumeOptions {
   /** Where the channel begins if it does not exist yet, such as `'beginning'`, `'2h'` or a message id. */
   readonly from?: string | Date | undefined
 }
+
+export interface ConsumeBatchOptions extends ConsumeOptions {
+  /** How many batches are handled at once; 1 by default. */
+  readonly concurrency?: number | undefined
+  /** The most events in a batch; 100 by default. */
+  readonly size?: number | undefined
+  /** How long the first event of a batch waits for it to fill; 100 ms by default. */
+  readonly waitMs?: number | undefined
+}
+
+/** The result of `consume` and `consumeBatch`. */
+export interface EventConsumer extends QueueWorker {
+  /** Whether it is subscribed at some nsqd, and not closing. It suits a health probe. */
+  readonly isConnected: boolean
+}
+
+/**
+ * Returning finishes the events that the handler has not settled itself. In a returned array with
+ * an item for each event, an `Error` or a rejection from `Promise.allSettled` fails that event.
+ */
+export type EventBatchHandler<Data = unknown> = (messages: Message<Data>[]) => unknown
 
 /** Returning finishes the event, and throwing retries it. */
 export type EventHandler<Data = unknown> = (message: Message<Data>) => unknown

@@ -13,7 +13,8 @@ const KNOWN = getSystemErrorMap()
 export function nodeError(name: string, call: string, ...paths: string[]): NodeJS.ErrnoException {
   const errno = -constants.errno[name as keyof typeof constants.errno]
   const number = getSystemErrorName(errno)
-  const unnamed = call === 'write' ? ['UNKNOWN', 'unknown error'] : [number, number]
+  const unnamed: [string, string] =
+    call === 'write' ? ['UNKNOWN', 'unknown error'] : [number, number]
   const [code, text] = KNOWN.get(errno) ?? unnamed
   const syscall = call === 'writev' ? 'write' : call
   const subject = paths.map((one) => ` '${one}'`).join(' ->')

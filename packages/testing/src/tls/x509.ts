@@ -26,13 +26,33 @@ const extension = (id: string, value: Buffer): Buffer => sequence(objectId(id), 
 
 const VERSION_3 = der(0xa0, integer(2))
 const ECDSA_WITH_SHA256 = sequence(objectId('2a8648ce3d040302'))
-/** basicConstraints: CA:TRUE */
-const IS_AUTHORITY = extension('551d13', sequence(der(0x01, Buffer.from([0xff]))))
+const TRUE = der(0x01, Buffer.from([0xff]))
+const critical = (id: string, value: Buffer): Buffer =>
+  sequence(objectId(id), TRUE, der(0x04, value))
+/** basicConstraints: CA:TRUE, and keyUsage: keyCertSign, cRLSign */
+const IS_AUTHORITY = Buffer.concat([
+  critical('551d13', sequence(TRUE)),
+  critical('551d0f', der(0x03, Buffer.from([1, 0x06]))),
+])
 /** subjectAltName: IP:127.0.0.1, DNS:localhost */
 const IS_LOCALHOST = extension(
   '551d11',
   sequence(der(0x87, Buffer.from([127, 0, 0, 1])), der(0x82, Buffer.from('localhost'))),
 )
+
+function idOf(key: KeyObject): Buffer {
+  return createHash('sha1')
+    .update(key.export({ type: 'spki', format: 'der' }))
+    .digest()
+}
+
+/** subjectKeyIdentifier and authorityKeyIdentifier, which Python requires by default. */
+function keyIdentifiers(subject: KeyObject, issuer: KeyObject): Buffer {
+  return Buffer.concat([
+    extension('551d0e', der(0x04, idOf(subject))),
+    extension('551d23', sequence(der(0x80, idOf(issuer)))),
+  ])
+}
 
 function commonName(name: string): Buffer {
   return sequence(der(0x31, sequence(objectId('550403'), der(0x0c, Buffer.from(name)))))
@@ -52,6 +72,7 @@ export function issue(
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' })
   const keyInfo = publicKey.export({ type: 'spki', format: 'der' })
   const serialNumber = integer(1, ...createHash('sha256').update(keyInfo).digest().subarray(0, 8))
+  const identifiers = keyIdentifiers(publicKey, issuer?.certificate.publicKey ?? publicKey)
   const content = sequence(
     VERSION_3,
     serialNumber,
@@ -60,7 +81,7 @@ export function issue(
     sequence(utcTime(Date.now() - DAY_MS), utcTime(Date.now() + 2 * DAY_MS)),
     commonName(name),
     keyInfo,
-    der(0xa3, sequence(isAuthority ? IS_AUTHORITY : IS_LOCALHOST)),
+    der(0xa3, sequence(isAuthority ? IS_AUTHORITY : IS_LOCALHOST, identifiers)),
   )
   const signature = bitString(sign('sha256', content, issuer?.privateKey ?? privateKey))
   const certificate = new X509Certificate(sequence(content, ECDSA_WITH_SHA256, signature))

@@ -12,22 +12,12 @@ export const EXTENSIONS: Readonly<Record<Compression, string>> = {
 }
 
 type Callback = (error: Error | null, result: Buffer) => void
-interface Zstd {
-  zstdCompressSync(buffer: Buffer): Buffer
-  zstdCompress(buffer: Buffer, callback: Callback): void
-}
-
-/** Why zstd is missing; undefined if it is available. */
-export const zstdProblem = hasZstd(zlib)
-  ? undefined
-  : `--zstd needs Node.js 22.15 or later, this is ${process.version}; use --gzip`
 
 /** Compresses a small piece synchronously: handing it to another thread would take longer. */
 export function compressNow(piece: Buffer, compression: Compression, gzipLevel: number): Buffer {
   if (compression === 'none') return piece
   if (compression === 'gzip') return zlib.gzipSync(piece, { level: gzipLevel })
-  if (hasZstd(zlib)) return zlib.zstdCompressSync(piece)
-  throw new Error(zstdProblem)
+  return zlib.zstdCompressSync(piece)
 }
 
 /**
@@ -48,12 +38,6 @@ export function compress(
       else reject(error)
     }
     if (compression === 'gzip') zlib.gzip(piece, { level: gzipLevel }, done)
-    else if (hasZstd(zlib)) zlib.zstdCompress(piece, done)
-    else reject(new Error(zstdProblem))
+    else zlib.zstdCompress(piece, done)
   })
-}
-
-// The type definitions are those of the oldest Node that we support.
-function hasZstd(library: object): library is Zstd {
-  return 'zstdCompress' in library && typeof library.zstdCompress === 'function'
 }

@@ -14,7 +14,7 @@ import {
 } from '@tsq/daemon'
 
 import { addressProblem, sourceOptions } from '../common/sources.ts'
-import { type Compression, zstdProblem } from './compression.ts'
+import type { Compression } from './compression.ts'
 
 const TOPICS = 'Topics'
 const FILES = 'Files'
@@ -104,7 +104,7 @@ export const nsqToFileOptions = defineOptions({
     flag: 'zstd',
     default: false,
     group: FILES,
-    doc: 'compress with zstd (requires Node.js 22.15 or later)',
+    doc: 'compress with zstd',
   }),
   skipEmptyFiles: boolean({
     flag: 'skip-empty-files',
@@ -183,7 +183,6 @@ function ownProblem(options: NsqToFileOptions): string | undefined {
   if (options.topicRefreshMs <= 0) return '--topic-refresh should be positive'
   if (options.maxInFlight <= 0) return '--max-in-flight should be positive'
   if (options.gzip && options.zstd) return 'use --gzip or --zstd not both'
-  if (options.zstd && zstdProblem !== undefined) return zstdProblem
   try {
     topicFilter(options.topicPattern)
   } catch (error) {

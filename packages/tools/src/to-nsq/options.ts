@@ -1,5 +1,6 @@
 import {
   addressList,
+  boolean,
   connectionOption,
   defineOptions,
   integer,
@@ -41,6 +42,12 @@ export const toNsqOptions = defineOptions({
     default: '\n',
     group: INPUT,
     doc: "single byte that separates records; for a tab, write $'\\t' in the shell",
+  }),
+  isBinary: boolean({
+    flag: 'binary',
+    default: false,
+    group: INPUT,
+    doc: 'publish the input even if it is marked as UTF-16, which filters and handlers cannot read',
   }),
   rate: integer({
     flag: 'rate',

@@ -1,7 +1,7 @@
 import type { Readable } from 'node:stream'
 
 import type { Producer } from '@tsq/client'
-import { systemTimers, withTimeout } from '@tsq/daemon'
+import { isMarkedUtf16, systemTimers, withTimeout } from '@tsq/daemon'
 
 import { makeProducer } from '../common/clients.ts'
 import { FatalError } from '../common/fatal-error.ts'
@@ -32,6 +32,7 @@ export class ToNsq {
   readonly #progress: PublishProgress | undefined
   readonly #closeTimeoutMs: number
   readonly #closing = new AbortController()
+  readonly #isBinary: boolean
   #recordsRead = 0
   #recordsPublished = 0
   #running: Promise<void> | undefined
@@ -45,6 +46,7 @@ export class ToNsq {
   ) {
     const { topic, rate } = options
     this.#input = input
+    this.#isBinary = options.isBinary
     this.#closeTimeoutMs = closeTimeoutMs
     this.#producers = [...new Set(options.nsqdTcpAddresses)].map((nsqd) => {
       const producer = makeProducer('to_nsq', nsqd, options.producerOpt, PRODUCER_DEFAULTS)
@@ -105,6 +107,11 @@ export class ToNsq {
   }
 
   async #publish(records: readonly Buffer[]): Promise<void> {
+    const [first] = records
+    if (this.#recordsRead === 0 && first !== undefined && !this.#isBinary && isMarkedUtf16(first))
+      throw new FatalError(
+        'the input is UTF-16, which filters and handlers cannot read; save it as UTF-8, or add --binary to send its bytes',
+      )
     this.#recordsRead += records.length
     const throttle = this.#throttle
     if (throttle === undefined) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import zlib from 'node:zlib'
 
-import { compress, compressNow, zstdProblem } from '../../src/nsq-to-file/compression.ts'
+import { compress, compressNow } from '../../src/nsq-to-file/compression.ts'
 
 const pieces = [Buffer.from('one\ntwo\n'), Buffer.alloc(0), Buffer.from('three\n'.repeat(10_000))]
 const whole = Buffer.concat(pieces)
@@ -16,15 +16,8 @@ test('concatenated gzip pieces form one valid file', async () => {
   }
 })
 
-test('zstd pieces are valid, or the error names the required Node version', async () => {
-  if (!('zstdDecompressSync' in zlib)) {
-    assert.match(zstdProblem ?? '', /^--zstd needs Node\.js 22\.15 or later, this is v\d/)
-    assert.throws(() => compressNow(whole, 'zstd', 6), { message: zstdProblem ?? '' })
-    await assert.rejects(compress(whole, 'zstd', 6), { message: zstdProblem ?? '' })
-    return
-  }
-  assert.equal(zstdProblem, undefined)
-  const expand = zlib.zstdDecompressSync as (bytes: Buffer) => Buffer
+test('zstd pieces are valid', async () => {
+  const expand = zlib.zstdDecompressSync
   for (const piece of pieces) {
     assert.ok(expand(await compress(piece, 'zstd', 6)).equals(piece))
     assert.ok(expand(compressNow(piece, 'zstd', 6)).equals(piece))

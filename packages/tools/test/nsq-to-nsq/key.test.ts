@@ -18,9 +18,9 @@ test('the key header takes precedence over the body, and the body over the id', 
     assert.equal(keyOf('json:/a', body), undefined)
 })
 
-test('a pointer finds a field of any name', () => {
+test('a pointer finds a field of any name', async () => {
   const names = fc.string().filter((name) => name !== '__proto__')
-  fc.assert(
+  await fc.assert(
     fc.property(names, (name) => {
       const source = `json:/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`
       assert.match(source, KEY_SOURCE)

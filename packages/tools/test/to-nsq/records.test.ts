@@ -6,9 +6,9 @@ import * as fc from '@tsq/testing/fast-check'
 import { RecordSplitter } from '../../src/to-nsq/records.ts'
 import { Throttle } from '../../src/to-nsq/throttle.ts'
 
-test('splits at the delimiters however the input is chunked', () => {
+test('splits at the delimiters however the input is chunked', async () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '\r', ';'), maxLength: 60 })
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.array(fc.nat(12), { maxLength: 20 }), (input, cuts) => {
       const splitter = new RecordSplitter(';'.charCodeAt(0))
       const records: Buffer[] = []

@@ -70,7 +70,7 @@ export function tomlValue(value: string | number): string {
   if (typeof value === 'number') return String(value)
   if (value.includes('"') && !/['\p{C}]/u.test(value)) return `'${value}'`
   return JSON.stringify(value).replaceAll(
-    /[\p{C}\ufffd]/gu,
+    /\p{C}/gu,
     (one) => `\\U${one.codePointAt(0)!.toString(16).padStart(8, '0')}`,
   )
 }

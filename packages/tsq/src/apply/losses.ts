@@ -1,6 +1,7 @@
 // Asks nsqd which stored messages a plan would discard or reorder, so that the user can be asked.
 
 import { describeFilterPreview, type SettingsPreview } from '@tsq/admin/api'
+import { LIMITS } from '@tsq/admin/changes'
 import { coversFilter, filterOf, formatFilter, uniteFilters } from '@tsq/broker'
 
 import { counted } from '../common/output.ts'
@@ -12,17 +13,6 @@ import { COPY_OF, TopologyError } from './topology.ts'
 
 type Change = ChangeOf<'topic' | 'channel'>
 type Discard = SettingsPreview['discards'][number]
-
-/** For each limit that nsqd reports: what it discards, and the keys of the file that decide that. */
-const LIMITS: Readonly<Record<string, readonly [noun: string, ...keys: string[]]>> = {
-  ttl: ['unfinished message', 'ttl', 'when_expired'],
-  max_depth: ['waiting message', 'max_depth', 'when_full'],
-  retain_for: ['retained message', 'retain_for'],
-  retain_bytes: ['retained message', 'retain_bytes'],
-  max_dead: ['dead letter', 'max_dead'],
-  keep_dead_for: ['dead letter', 'keep_dead_for'],
-  keep_finished: ['record', 'keep_finished'],
-}
 
 export async function lossesOf(cluster: RunningCluster, plan: Plan): Promise<Loss[]> {
   const losses: Loss[] = []

@@ -44,8 +44,6 @@ type Path = readonly string[]
 
 /** The start of a `from` that names another channel. */
 export const COPY_OF = 'channel:'
-/** Node cannot hold a longer string. */
-const MAX_FILE_BYTES = 512 * 1024 * 1024
 /** An error lists this many problems, each in up to `MAX_PROBLEM_LENGTH` characters. */
 const MAX_PROBLEMS = 100
 const MAX_PROBLEM_LENGTH = 2_000
@@ -73,7 +71,7 @@ export class TopologyError extends Error {
 export function readTopology(path: string): Topology {
   let text: string
   try {
-    text = readTextFile(path, MAX_FILE_BYTES)
+    text = readTextFile(path)
   } catch (error) {
     throw new TopologyError(`cannot read ${path}`, [asError(error).message + typographyHint(path)])
   }
@@ -125,10 +123,6 @@ class TopologyReader {
 
   #parse(text: string): Table {
     try {
-      // A filter would otherwise get a value that no message has.
-      const line = text.split('\n').findIndex((one) => /^[^#]*\ufffd/.test(one))
-      if (line !== -1)
-        throw new Error(`line ${line + 1}: invalid character; save the file as UTF-8`)
       return TABLES.fromConfig([parseToml(text)])[0]!
     } catch (error) {
       this.problems.push(asError(error).message)
@@ -160,9 +154,11 @@ class TopologyReader {
   }
 
   #settings(path: Path, given: Table, of: 'topic' | 'channel'): Settings {
-    const names = Object.keys(given).map((name) => name.replaceAll('-', '_'))
-    for (const name of names.filter((one, i) => names.indexOf(one) < i))
-      this.#problem(path, `${name}: is given twice`)
+    const names = new Set<string>()
+    for (const name of Object.keys(given).map((one) => one.replaceAll('-', '_'))) {
+      if (names.has(name)) this.#problem(path, `${name}: is given twice`)
+      names.add(name)
+    }
     if ('declared' in given) this.#problem(path, 'declared: unknown')
     try {
       const values = checkSettings(given, of, { maxReqTimeoutMs: Infinity })
@@ -174,7 +170,10 @@ class TopologyReader {
       )
     } catch (error) {
       if (!(error instanceof SettingsError)) throw error
-      const texts = error.explain((name, known) => nearest(name, [...known, 'from']))
+      const isListed = this.problems.length < MAX_PROBLEMS
+      const texts = error.explain((name, known) =>
+        isListed ? nearest(name, [...known, 'from']) : undefined,
+      )
       for (const text of texts) this.#problem(path, text)
       return {}
     }

@@ -13,6 +13,8 @@ export const NATS_FILE = 'bin/nats-server'
 export interface ArchiveManifest {
   /** `tsq-<version>-<os>-<arch>`, which is also the top folder. */
   readonly name: string
+  /** The time of all its files. Tools that copy only newer files then replace those of an earlier build. */
+  readonly builtSeconds?: number
   /** What the build has put there. A user may keep data and keys in the same folder. */
   readonly files: readonly string[]
 }
@@ -37,7 +39,9 @@ export function commandOf(folder: string, searchPath = process.env['PATH'] ?? ''
 /** The .tar.gz file of an unpacked archive, with a nats-server that the user has added to `bin/`. */
 export function packArchive(folder: string): Buffer {
   const read = (name: string): Buffer => readFileSync(path.join(folder, name))
-  const { name, files } = JSON.parse(read(MANIFEST_FILE).toString()) as ArchiveManifest
+  const { name, builtSeconds, files } = JSON.parse(
+    read(MANIFEST_FILE).toString(),
+  ) as ArchiveManifest
   const added = existsSync(path.join(folder, NATS_FILE)) ? [NATS_FILE] : []
   return tarGzOf(
     [...new Set([...files, ...added, MANIFEST_FILE])].toSorted().map((file) => ({
@@ -45,5 +49,6 @@ export function packArchive(folder: string): Buffer {
       content: read(file),
       isExecutable: file.startsWith('bin/') || file === NODE_FILE,
     })),
+    builtSeconds,
   )
 }

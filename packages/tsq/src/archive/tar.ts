@@ -1,4 +1,4 @@
-// Writes a .tar.gz file whose bytes depend only on the names and contents of its files. The install script of
+// Writes a .tar.gz file whose bytes depend only on the names and contents of its files, and on one given time. The install script of
 // `tsq cluster` restarts nsqd whenever the package differs, and the `tar` of each system adds its own times and owners.
 //
 // archive => (header content padding)* zero-block zero-block, in the POSIX ustar format
@@ -28,17 +28,30 @@ const OFFSETS = {
   prefix: 345,
 }
 
-/** It lists no directories, since `tar` creates them. @throws if a name is too long for the format. */
-export function tarGzOf(files: readonly TarFile[]): Buffer {
-  const parts = files.flatMap((file) => [
-    headerOf(file),
+/** @throws if a name is too long for the format. */
+export function tarGzOf(files: readonly TarFile[], modifiedSeconds = MODIFIED_SECONDS): Buffer {
+  return gzipSync(tarOf(files, modifiedSeconds))
+}
+
+/** It lists the directories too, since those that `tar` creates by itself get their mode from the umask. */
+export function tarOf(files: readonly TarFile[], modifiedSeconds = MODIFIED_SECONDS): Buffer {
+  const entries = new Map<string, TarFile>()
+  for (const file of files) {
+    for (const { index } of file.name.matchAll(/\//g)) {
+      const name = file.name.slice(0, index + 1)
+      entries.set(name, { name, content: Buffer.alloc(0), isExecutable: true })
+    }
+    entries.set(file.name, file)
+  }
+  const parts = [...entries.values()].flatMap((file) => [
+    headerOf(file, modifiedSeconds),
     file.content,
     Buffer.alloc((BLOCK_BYTES - (file.content.length % BLOCK_BYTES)) % BLOCK_BYTES),
   ])
-  return gzipSync(Buffer.concat([...parts, Buffer.alloc(2 * BLOCK_BYTES)]))
+  return Buffer.concat([...parts, Buffer.alloc(2 * BLOCK_BYTES)])
 }
 
-function headerOf({ name, content, isExecutable }: TarFile): Buffer {
+function headerOf({ name, content, isExecutable }: TarFile, modifiedSeconds: number): Buffer {
   const header = Buffer.alloc(BLOCK_BYTES)
   const writeOctal = (offset: number, digits: number, value: number): void =>
     void header.write(`${value.toString(8).padStart(digits, '0')}\0`, offset)
@@ -49,8 +62,8 @@ function headerOf({ name, content, isExecutable }: TarFile): Buffer {
   writeOctal(OFFSETS.uid, 7, 0)
   writeOctal(OFFSETS.gid, 7, 0)
   writeOctal(OFFSETS.size, 11, content.length)
-  writeOctal(OFFSETS.modified, 11, MODIFIED_SECONDS)
-  header.write('0', OFFSETS.type)
+  writeOctal(OFFSETS.modified, 11, modifiedSeconds)
+  header.write(name.endsWith('/') ? '5' : '0', OFFSETS.type)
   header.write('ustar\u000000', OFFSETS.magic)
   // The checksum counts its own field as spaces.
   header.write(' '.repeat(8), OFFSETS.checksum)

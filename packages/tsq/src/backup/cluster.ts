@@ -109,7 +109,7 @@ function conclude(verb: string, report: ClusterBackupReport, warn: Warn, say = p
   const parts = [
     counted(partitionedTopics.length, 'partitioned topic'),
     counted(otherTopics.length, 'other topic'),
-    counted(schedules, 'schedule'),
+    counted(schedules, 'named schedule'),
     formatSize(bytes),
   ]
   const caveat = problems.length === 0 ? '' : `, INCOMPLETE: ${counted(problems.length, 'problem')}`

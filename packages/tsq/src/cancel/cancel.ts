@@ -1,17 +1,12 @@
-import {
-  type Admin,
-  AdminError,
-  callJob,
-  cancelJob,
-  type JobCancellation,
-  type TotalResult,
-} from '@tsq/admin/api'
+import { type Admin, AdminError, callJob, type JobCancellation } from '@tsq/admin/api'
+import { cancelling } from '@tsq/admin/changes'
 import { boolean } from '@tsq/daemon'
 import { defineVerb } from '@tsq/daemon/command'
 import type { JobView } from '@tsq/protocol'
 
+import { askAndChange } from '../common/change.ts'
 import { idArgs, idOptions, targetOf } from '../common/message-id.ts'
-import { destroyOnCluster, destructiveOptions, topicArgs } from '../common/nodes.ts'
+import { destructiveOptions, perNode, topicArgs } from '../common/nodes.ts'
 
 export const cancel = defineVerb({
   options: {
@@ -44,29 +39,36 @@ export const cancel = defineVerb({
       )
       return stopsRun ? dead : [...dead, ...adviceOnRuns(jobs)]
     }
-    return destroyOnCluster(call, {
-      async operation(admin: Admin, dryRun: boolean): Promise<TotalResult<JobCancellation>> {
-        const result = await cancelJob(admin, {
-          ...target,
-          dry_run: dryRun,
-          running: stopsRun || undefined,
-        }).catch(async (error) => {
-          // A dead letter outlasts its message and its id.
-          const isGone = error instanceof AdminError && error.code === 'MESSAGE_NOT_FOUND'
-          const lines = isGone ? adviceOn(await jobsOf(admin, target)) : []
-          if (lines.length > 0) error.message += `; ${lines.join('; ')}`
-          throw error
-        })
-        advice = hasRest(result) ? adviceOn(await jobsOf(admin, target)) : []
-        return result
+    const withAdvice = async <T>(admin: Admin, work: Promise<T>): Promise<T> =>
+      work.catch(async (error: unknown) => {
+        // A dead letter outlasts its message and its id.
+        if (!(error instanceof AdminError) || error.code !== 'MESSAGE_NOT_FOUND') throw error
+        const lines = adviceOn(await jobsOf(admin, target))
+        if (lines.length > 0) error.message += `; ${lines.join('; ')}`
+        throw error
+      })
+    return askAndChange(call, {
+      change(admin) {
+        const { topic: _, ...ids } = target
+        const change = cancelling(admin, { topic, ids }, stopsRun)
+        const noteRest = async (result: JobCancellation): Promise<void> => {
+          advice = hasRest(result) ? adviceOn(await jobsOf(admin, target)) : []
+        }
+        return {
+          preview: () => withAdvice(admin, change.preview()),
+          async dryRun() {
+            const result = await withAdvice(admin, change.dryRun())
+            await noteRest(result)
+            return result
+          },
+          async apply() {
+            const done = await withAdvice(admin, change.apply())
+            await noteRest(done.result)
+            return done
+          },
+        }
       },
-      question: ({ cancelled, late, stopping = [] }) =>
-        stopping.length > 0
-          ? `Stop 1 running job${forChannels([...stopping, ...cancelled])}`
-          : (cancelled.length > 0 || late.length === 0) &&
-            `Cancel 1 message${forChannels(cancelled)}`,
-      describe: (node) => describe(node),
-      summary: () => advice,
+      lines: (result) => [...perNode(result, describe), ...advice],
     })
   },
 })

@@ -1,11 +1,13 @@
 // `tsq channel create|seek|copy`
 
 import type { ChannelStart, Position } from '@tsq/admin/api'
+import { positioning } from '@tsq/admin/changes'
 import { boolean } from '@tsq/daemon'
 import { argument, defineVerb, optional } from '@tsq/daemon/command'
 import { parsePosition, POSITION_SYNTAX } from '@tsq/nsqd'
 import { formatTime } from '@tsq/protocol'
 
+import { askAndChange } from '../common/change.ts'
 import { counted } from '../common/output.ts'
 import { withoutDefault } from '../common/selector.ts'
 import { channelArgs } from '../common/channel-argument.ts'
@@ -14,6 +16,7 @@ import {
   destroyOnCluster,
   destructiveOptions,
   hint,
+  perNode,
   topicArgs,
 } from '../common/nodes.ts'
 
@@ -39,11 +42,21 @@ export const create = defineVerb({
   ],
   run(call) {
     const { topic, channel, position: from } = call.args
+    if (from === undefined) {
+      return destroyOnCluster(call, {
+        operation: (admin, dryRun) => admin.createChannel(topic, channel, { dryRun }),
+        question: () => false,
+        describe: () => 'OK',
+      })
+    }
     reportTime(call, from)
-    return destroyOnCluster(call, {
-      operation: (admin, dryRun) => admin.createChannel(topic, channel, { from, dryRun }),
-      question: ({ skipped }) => skipped !== 0 && `Skip ${unread(skipped)} of topic ${topic}`,
-      describe: (start) => (from === undefined ? 'OK' : describe(start, 'skipped')),
+    return askAndChange(call, {
+      change: (admin) =>
+        positioning('create', { topic, channel }, false, (dryRun) =>
+          admin.createChannel(topic, channel, { from, dryRun }),
+        ),
+      asksOnlyOfLoss: true,
+      lines: (result) => perNode(result, (start) => describe(start, 'skipped')),
     })
   },
 })
@@ -73,10 +86,13 @@ export const seek = defineVerb({
     const { topic, channel, position } = call.args
     const { keepUnread } = call.options
     reportTime(call, position)
-    return destroyOnCluster(call, {
-      operation: (admin, dryRun) => admin.seek(topic, channel, position, { dryRun, keepUnread }),
-      question: ({ skipped }) => skipped !== 0 && `Skip ${unread(skipped)}`,
-      describe: (start) => describe(start, 'skipped'),
+    return askAndChange(call, {
+      change: (admin) =>
+        positioning('seek', { topic, channel }, false, (dryRun) =>
+          admin.seek(topic, channel, position, { dryRun, keepUnread }),
+        ),
+      asksOnlyOfLoss: true,
+      lines: (result) => perNode(result, (start) => describe(start, 'skipped')),
     })
   },
 })

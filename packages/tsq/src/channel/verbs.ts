@@ -1,6 +1,7 @@
 // `tsq channel list|delete|empty|pause|unpause`
 
 import type { ChannelSummary } from '@tsq/admin/api'
+import { discarding, pausing } from '@tsq/admin/changes'
 import {
   argument,
   type Column,
@@ -11,13 +12,12 @@ import {
   type Verb,
 } from '@tsq/daemon/command'
 
-import { counted } from '../common/output.ts'
+import { askAndChange, changeOnCluster } from '../common/change.ts'
 import { channelArgs } from '../common/channel-argument.ts'
 import {
-  alsoDiscardedLines,
   clusterOptions,
-  destroyOnCluster,
   destructiveOptions,
+  discardLines,
   nodeNames,
   onCluster,
 } from '../common/nodes.ts'
@@ -54,35 +54,34 @@ export const list = defineVerb({
     ),
 })
 
-export const pause = action('pauseChannel')
-export const unpause = action('unpauseChannel')
-export const remove = discarding('deleteChannel', 'Delete', 'deleted')
-export const empty = discarding('emptyChannel', 'Empty', 'emptied')
+export const pause = pausingVerb('pause')
+export const unpause = pausingVerb('unpause')
+export const remove = discardingVerb('delete')
+export const empty = discardingVerb('empty')
 
-function action(method: 'pauseChannel' | 'unpauseChannel'): Verb {
+function pausingVerb(verb: 'pause' | 'unpause'): Verb {
   return defineVerb({
     options: clusterOptions,
     args: channelArgs,
     examples: ['orders billing'],
-    run: (call) => onCluster(call, (admin) => admin[method](call.args.topic, call.args.channel)),
+    run: (call) =>
+      changeOnCluster(call, {
+        change: (admin) => pausing(admin, verb, call.args),
+        printsNotes: true,
+      }),
   })
 }
 
-function discarding(method: 'deleteChannel' | 'emptyChannel', verb: string, done: string): Verb {
+function discardingVerb(verb: 'delete' | 'empty'): Verb {
   return defineVerb({
     options: destructiveOptions,
     args: channelArgs,
     isDestructive: true,
     examples: ['orders billing --dry-run'],
-    run(call) {
-      const { topic, channel } = call.args
-      return destroyOnCluster(call, {
-        operation: (admin, dryRun) => admin[method](topic, channel, { dryRun }),
-        question: ({ messages }) =>
-          `${verb} channel ${topic}/${channel} and discard ${counted(messages, 'unfinished message')}`,
-        describe: ({ messages }) => `${done}, ${counted(messages, 'message')} discarded`,
-        summary: alsoDiscardedLines,
-      })
-    },
+    run: (call) =>
+      askAndChange(call, {
+        change: (admin) => discarding(admin, verb, call.args),
+        lines: (result) => discardLines(verb, result),
+      }),
   })
 }

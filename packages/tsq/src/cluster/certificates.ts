@@ -14,7 +14,7 @@ export const CERTIFICATE_DAYS = 825
 
 export function newKey(): string {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-  return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
+  return privateKey.export({ type: 'pkcs8', format: 'pem' })
 }
 
 export function authorityCertificate(keyFile: string): string {

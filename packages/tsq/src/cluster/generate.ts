@@ -4,7 +4,14 @@ import { randomBytes } from 'node:crypto'
 import path from 'node:path'
 
 import { OLDEST_NATS_SERVER } from '@tsq/cluster/nats'
-import { hashPassword, parseToml, readNsqdSecret, readTextFile, resolveOptions } from '@tsq/daemon'
+import {
+  formatToml,
+  hashPassword,
+  parseToml,
+  readNamedTextFile,
+  readNsqdSecret,
+  resolveOptions,
+} from '@tsq/daemon'
 import { checkConfig, loadUsers, nsqdOptions } from '@tsq/nsqd'
 import { formatSize } from '@tsq/protocol'
 
@@ -18,10 +25,11 @@ import {
 } from './certificates.ts'
 import * as configs from './configs.ts'
 import type { ClusterFolder } from './folder.ts'
-import { diskBudget, LOOPBACK, type Machine, type Plan } from './plan.ts'
+import { diskBudget, LOOPBACK, type Machine, namesOf, type Plan } from './plan.ts'
 import { readRelayOptions } from './relay.ts'
 
 const PACKAGE_FILE = 'tsq.tgz'
+const SYSTEM_PASSWORD = `admin/${configs.NATS_SYSTEM.passwordFile}`
 const SHARED = ['ca.pem', 'gossip.key', configs.USERS_FILE]
 const CONTRIB = [
   'cluster/install.sh',
@@ -29,24 +37,33 @@ const CONTRIB = [
   'cluster/tsq-backup.service',
   'cluster/tsq-backup.timer',
   'cluster/tsq-outbox-relay.service',
-  'systemd/nsqd.service',
 ]
 
-/** For a new cluster only: new secrets would not match those of running machines. */
-export async function createSecrets(folder: ClusterFolder): Promise<void> {
+/**
+ * For a new cluster only: new secrets would not match those of running machines.
+ *
+ * @param keptUsers those of a fleet. They keep their names, so the cluster's own may get others.
+ */
+export async function createSecrets(
+  folder: ClusterFolder,
+  keptUsers: readonly Readonly<Record<string, unknown>>[] = [],
+): Promise<void> {
   if (!folder.has('.')) folder.write('.gitignore', '*\n')
   if (!folder.has('ca.pem')) folder.createOnce('ca.key', newKey)
   folder.createOnce('ca.pem', () => authorityCertificate(folder.at('ca.key')))
   folder.createOnce('gossip.key', () => `${randomBytes(32).toString('base64')}\n`)
   const tables: string[] = []
-  for (const [name, rights] of Object.entries(configs.USERS)) {
+  for (const [role, rights] of Object.entries(configs.USERS)) {
+    let name = role
+    while (keptUsers.some((user) => user['name'] === name)) name = `tsq-${name}`
     // Without a newline, so that a program can use the whole file as its secret.
-    folder.createOnce(`${name}/secret`, () => `${name}:${randomBytes(24).toString('hex')}`)
+    folder.createOnce(`${role}/secret`, () => `${name}:${randomBytes(24).toString('hex')}`)
     const hash = await hashPassword(
-      readNsqdSecret(folder.at(`${name}/secret`)).slice(name.length + 1),
+      readNsqdSecret(folder.at(`${role}/secret`)).slice(name.length + 1),
     )
     tables.push(`[[users]]\nname = "${name}"\npassword_hash = "${hash}"\n${rights}\n`)
   }
+  if (keptUsers.length > 0) tables.push(formatToml({ users: keptUsers }))
   folder.createOnce(configs.USERS_FILE, () => tables.join('\n'))
 }
 
@@ -80,18 +97,26 @@ export async function generate(
     folder.write(`${name}.pem`, issueCertificate(authority, folder.at(`${name}.key`), hosts))
   }
   certify('admin/nats', [])
+  folder.createOnce(SYSTEM_PASSWORD, () => randomBytes(24).toString('hex'))
+  const authorities = ['ca.pem', configs.FLEET_CA_FILE].filter((name) => folder.has(name))
   for (const user of Object.keys(configs.USERS))
-    folder.write(`${user}/ca.pem`, folder.read('ca.pem'))
-  for (const user of ['admin', 'app'] as const)
-    folder.write(`${user}/connection.toml`, configs.connectionFile(plan, user))
+    folder.write(`${user}/ca.pem`, Buffer.concat(authorities.map((name) => folder.read(name))))
+  writeConnectionFiles(folder, plan)
   folder.write('haproxy.cfg', configs.haproxyConfig(plan))
   folder.write('prometheus/prometheus.yml', configs.prometheusConfig(plan, relay !== undefined))
   for (const name of ['prometheus/tsq-nsqd.rules.yml', 'prometheus/tsq-outbox.rules.yml'])
     folder.write(name, contribFile(name))
-  for (const { host } of plan.machines)
-    certify(`machines/${host}/host`, [host, ...(plan.aliases ?? []), ...LOOPBACK])
+  for (const machine of plan.machines) {
+    const names = [...namesOf(machine), ...(plan.aliases ?? []), ...LOOPBACK]
+    certify(`machines/${machine.host}/host`, names)
+  }
   for (const machine of plan.machines) writeMachine(folder, plan, machine, extra, relay)
   folder.writePlan(plan)
+}
+
+export function writeConnectionFiles(folder: ClusterFolder, plan: Plan): void {
+  for (const user of ['admin', 'app'] as const)
+    folder.write(`${user}/connection.toml`, configs.connectionFile(plan, user))
 }
 
 function writeMachine(
@@ -104,14 +129,17 @@ function writeMachine(
   const write = (name: string, content: string | Buffer): void =>
     folder.write(`machines/${machine.host}/${name}`, content)
   const admin = ['ca.pem', 'secret', 'nats.pem', 'nats.key'].map((name) => `admin/${name}`)
-  for (const name of [...SHARED, ...admin, PACKAGE_FILE]) write(name, folder.read(name))
+  for (const name of [...SHARED, ...admin, SYSTEM_PASSWORD, PACKAGE_FILE])
+    write(name, folder.read(name))
   for (const name of CONTRIB) write(path.basename(name), contribFile(name))
+  write('nsqd.service', configs.nsqdUnit(contribFile('systemd/nsqd.service').toString(), machine))
   write('admin/connection.toml', configs.connectionFile(plan, 'admin', machine.host))
+  const config = configs.nsqdConfig(plan, machine, extra)
   write(
     'machine.env',
-    configs.machineVariables(plan, machine, OLDEST_NATS_SERVER, relay !== undefined),
+    configs.machineVariables(plan, machine, config, OLDEST_NATS_SERVER, relay !== undefined),
   )
-  write('nsqd.cfg', configs.nsqdConfig(plan, machine, extra))
+  write('nsqd.cfg', config)
   if (relay !== undefined) {
     write('outbox/relay.cfg', configs.relayConfig(machine, relay))
     for (const name of ['ca.pem', 'secret', 'connection.toml'])
@@ -121,7 +149,10 @@ function writeMachine(
   const pins = configs
     .natsHosts(plan)
     .map((host) => pinOf(folder.read(`machines/${host}/host.pem`)))
-  write('nats.conf', configs.natsConfig(plan, machine, pins))
+  write(
+    'nats.conf',
+    configs.natsConfig(plan, machine, pins, folder.read(SYSTEM_PASSWORD).toString().trim()),
+  )
   write('tsq-nats.service', contribFile('systemd/tsq-nats.service'))
 }
 
@@ -131,7 +162,7 @@ function writeMachine(
  *
  * @throws if an nsqd would not start.
  */
-async function checkMachines(file: string, plan: Plan, extra: string): Promise<Set<string>> {
+export async function checkMachines(file: string, plan: Plan, extra: string): Promise<Set<string>> {
   const all = new Set<string>()
   const { natsBytes } = diskBudget(plan.diskBytes)
   for (const machine of plan.machines) {
@@ -154,7 +185,7 @@ function readExtra(folder: ClusterFolder, plan: Plan): string {
   const read = resolveOptions(nsqdOptions, { program: 'nsqd', argv: [`--config=${file}`], env: {} })
   if (read.kind === 'error') throw new Error(read.message)
   if (read.kind === 'options' && read.warnings.length > 0) throw new Error(read.warnings.join('; '))
-  const text = readTextFile(file)
+  const text = readNamedTextFile(file)
   const fixed = configs.fixedKeys(plan)
   const taken = Object.keys(parseToml(text)).filter((key) =>
     fixed.includes(key.replaceAll('-', '_')),

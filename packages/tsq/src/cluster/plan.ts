@@ -17,6 +17,9 @@ export const PORTS = {
   relay: 4182,
 } as const
 
+/** Those of nsqd, which a fleet may have chosen. */
+export type NodePorts = Readonly<Record<'tcp' | 'http' | 'https' | 'gossip', number>>
+
 /** How programs on a machine reach its own nsqd. */
 export const LOOPBACK = ['localhost', '127.0.0.1', '::1']
 
@@ -29,6 +32,44 @@ export interface Machine {
   readonly nodeId: number
   /** The name of its NATS server, if it has one. NATS knows a member by it, so a replacement inherits it. */
   readonly nats?: string
+  /** What a node of a fleet has kept. A replacement at the same address inherits it. */
+  readonly kept?: {
+    readonly broadcastAddress: string
+    /** The options that the other nodes do not share, in TOML. */
+    readonly options: string
+  }
+  /** How nsqd ran on this very machine before the takeover. */
+  readonly former?: {
+    readonly unit: string
+    readonly user: string
+    /** The ids of its groups, through which it may read its keys. */
+    readonly groups?: readonly number[]
+    readonly dataPath: string
+  }
+}
+
+/** The topics and channels that a fleet had at its takeover. */
+export interface FleetNames {
+  readonly topics: readonly string[]
+  /** Leaves out those that only some hosts have. */
+  readonly channels: readonly (readonly [topic: string, channel: string])[]
+  /** The topics, and the channels with their topics, that are paused on all nodes. */
+  readonly paused: readonly (readonly string[])[]
+}
+
+type Options = Readonly<Record<string, string | boolean>>
+
+/** What the clients and peers of a fleet rely on. It holds for later machines too. */
+export interface FleetAccess {
+  readonly ports: NodePorts
+  /** Whether nsqd listens only on its machine's address, and not on all. */
+  readonly isBound: boolean
+  /** They take the place of generated options, unless a machine has kept its own. */
+  readonly options: Options
+  /** The nsqlookupds of later machines, if the nodes differ in theirs. */
+  readonly lookupds?: readonly string[]
+  /** What the fleet has demanded of its clients, which applies while the cluster is open. */
+  readonly whileOpen: Options
 }
 
 export interface Plan {
@@ -42,6 +83,17 @@ export interface Plan {
   readonly version?: string
   /** The machine that ran alone before, and the SHA-256 of its configuration at that time. */
   readonly single?: { readonly host: string; readonly configHash: string }
+  /** Whether clients may connect without TLS and a login, as those of a fleet do. Absent if they never could. */
+  readonly isOpen?: boolean
+  /** Present from `--require-logins` until every machine has been installed. */
+  readonly isClosing?: true
+  readonly fleet?: FleetAccess
+  /** The user with whom the machines were last changed, unless that is root. */
+  readonly sshUser?: string
+  /** Present until a takeover has ended. */
+  readonly takeover?: FleetNames
+  /** The names of machines that were replaced at a new address, until every machine has been installed. */
+  readonly replaced?: readonly string[]
 }
 
 export interface DiskBudget {
@@ -91,12 +143,13 @@ export function withMachine(plan: Plan, host: string): Plan {
 
 /** @throws {UsageError} */
 export function withReplacement(plan: Plan, old: string, host: string): Plan {
-  machineAt(plan, old)
-  if (host === old) return plan
-  const machines = plan.machines.map((one) =>
-    one.host === old ? { ...one, ...newMachine(plan, host) } : one,
-  )
-  return { ...plan, machines }
+  const { former: _former, ...atSameAddress } = machineAt(plan, old)
+  const { kept: _kept, ...inherited } = atSameAddress
+  const successor = host === old ? atSameAddress : { ...inherited, ...newMachine(plan, host) }
+  const machines = plan.machines.map((one) => (one.host === old ? successor : one))
+  if (host === old) return { ...plan, machines }
+  const replaced = [...(plan.replaced ?? []), ...namesOf(machineAt(plan, old))]
+  return { ...plan, machines, replaced }
 }
 
 /** @throws {UsageError} */
@@ -131,8 +184,17 @@ export function withNodeId(plan: Plan, host: string, nodeId: number): Plan {
   return { ...plan, machines }
 }
 
+export function portsOf({ fleet }: Plan): NodePorts {
+  return fleet?.ports ?? PORTS
+}
+
 export function hostsOf({ machines }: Plan): string[] {
   return machines.map(({ host }) => host)
+}
+
+/** The names under which the machine is reached: its own, and the broadcast address that its node has kept. */
+export function namesOf({ host, kept }: Machine): string[] {
+  return [...new Set([host, parseHost(kept?.broadcastAddress ?? host) ?? host])]
 }
 
 function newMachine(plan: Plan, host: string): Machine {

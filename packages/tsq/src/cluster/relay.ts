@@ -1,6 +1,6 @@
 // The outbox relay of a cluster. Every machine runs one once the user has named a database.
 
-import { parseToml, readTextFile, resolveOptions } from '@tsq/daemon'
+import { parseToml, readNamedTextFile, resolveOptions } from '@tsq/daemon'
 
 import { relayOptions, relayRules } from '../outbox/options.ts'
 import type { ClusterFolder } from './folder.ts'
@@ -25,7 +25,7 @@ const FIXED = /^(?:connection_file|http_address|(?:nsqd|lookupd)_\w+)$/
 export function readRelayOptions(folder: ClusterFolder): string | undefined {
   folder.createOnce(RELAY_FILE, () => TEMPLATE)
   const file = folder.at(RELAY_FILE)
-  const text = readTextFile(file)
+  const text = readNamedTextFile(file)
   if (!/^\s*[^#\s]/m.test(text)) return undefined
   const input = { program: 'outbox relay', argv: [`--config=${file}`], env: {}, rules: relayRules }
   const read = resolveOptions(relayOptions, input)

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 
-import { formatToml, parseToml, readTextFile } from '@tsq/daemon'
+import { formatToml, parseToml, readNamedTextFile, readTextFile } from '@tsq/daemon'
 import { nsqdOptions } from '@tsq/nsqd'
 
 import { EXTRA_CONFIG, EXTRA_FILE, fixedKeys, USERS_FILE } from './configs.ts'
@@ -90,7 +90,7 @@ function addOptions(folder: ClusterFolder, source: string, options: Table): void
   // An option below a table would belong to that table.
   const parts = [
     formatToml(select(missing, (key) => !isTable(key))),
-    readTextFile(file),
+    readNamedTextFile(file),
     formatToml(select(missing, isTable)),
   ]
   folder.write(EXTRA_FILE, joined(parts))
@@ -114,7 +114,7 @@ function addUsers(
       )
   }
   if (added.length > 0)
-    folder.write(USERS_FILE, joined([readTextFile(file), formatToml({ users: added })]))
+    folder.write(USERS_FILE, joined([readNamedTextFile(file), formatToml({ users: added })]))
   return added.map(({ name }) => String(name))
 }
 

@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { readTextFile, size, text, textList } from '@tsq/daemon'
-import { argument, defineVerb, optional, print, repeated, UsageError } from '@tsq/daemon/command'
+import { boolean, parseToml, readNamedTextFile, text, textList } from '@tsq/daemon'
+import { defineVerb, optional, print, repeated, UsageError } from '@tsq/daemon/command'
 import { formatSize, VERSION } from '@tsq/protocol'
 
 import { packSelf } from './assets.ts'
@@ -16,6 +16,7 @@ import {
   diskBudget,
   hostsOf,
   installOrder,
+  type Machine,
   machineAt,
   newPlan,
   parseHost,
@@ -26,35 +27,25 @@ import {
   withReplacement,
 } from './plan.ts'
 import { readRelayOptions, RELAY_FILE } from './relay.ts'
+import {
+  dir,
+  diskBytes as diskOption,
+  host,
+  open,
+  tarball as packageOption,
+} from './shared-options.ts'
 import { carryOver, readSingleConfig } from './single-machine.ts'
+import { quoted } from './ssh.ts'
 
-const MIN_DISK_BYTES = 1e9
 /** NATS needs up to 100 MB for each node and each of 12 shards. */
 const ADVISED_DISK_BYTES = 1e10
 const GZIP_MAGIC = '1f8b'
 const NEW_ADDRESSES =
   'Update the addresses in applications, load balancers, and copies of admin/, app/ and prometheus/.'
 
-const dir = text({
-  flag: 'dir',
-  default: 'tsq-cluster',
-  doc: "the cluster's folder, which holds its keys",
-  check: (value) => (value === '' ? 'must not be empty' : undefined),
-})
-const host = argument(
-  'a host name or IP address, without a port, that clients and the other machines can reach',
-  parseHost,
-)
-
 export const init = defineVerb({
   options: {
-    diskBytes: size({
-      flag: 'disk',
-      default: 0,
-      doc: 'free space in /var/lib that tsq may use on each machine; required for a new cluster',
-      check: (bytes) =>
-        bytes === 0 || bytes >= MIN_DISK_BYTES ? undefined : 'must be at least 1GB, with its unit',
-    }),
+    diskBytes: diskOption,
     aliases: {
       ...textList({
         flag: 'alias',
@@ -72,11 +63,17 @@ export const init = defineVerb({
       default: '',
       doc: "copy of the first host's /etc/nsqd/nsqd.cfg, if it is a single machine that joins with its data",
     }),
-    tarball: text({
-      flag: 'package',
-      default: '',
-      doc: 'archive or npm tarball of tsq for the machines; by default the tsq that runs this command, in the form in which it was installed',
+    requiresLogins: boolean({
+      flag: 'require-logins',
+      default: false,
+      doc: 'refuse clients without TLS and a login from now on, in a cluster that has taken over a fleet; --reopen undoes it',
     }),
+    reopens: boolean({
+      flag: 'reopen',
+      default: false,
+      doc: 'undo --require-logins, so that the clients of the former fleet can connect again',
+    }),
+    tarball: packageOption,
   },
   args: { host: repeated(host, 0) },
   examples: [
@@ -87,7 +84,7 @@ export const init = defineVerb({
     'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. `haproxy.cfg` is for an optional load balancer, which takes producers on port 4150 and the consumers of partitioned topics on 4250, or over HTTPS on 4152 and 4252. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
     "From [the archive](../../guides/run/archive.md), the machines need neither Node nor a registry. The install script unpacks it under `/usr/local/lib/tsq`, links its commands into `/usr/local/bin`, and removes an installation that npm had put there. The archive's nats-server is used unless the machine has its own, or has got a later version from another archive. From an npm tarball, the machines need Node, nats-server and npm's registry.",
     "NATS is limited to a fifth of `--disk`, and stored backups to another. Two fifths are for nsqd's copies and history, and the rest stays free.",
-    'Repeat it, without hosts, after editing `users.toml`, `nsqd.extra.cfg` or `outbox-relay.cfg`, or for another alias, disk size or version of tsq. Then install again. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
+    'Repeat it, without hosts, for another alias, disk size or version of tsq. Then install again. If you run the install scripts by hand, also repeat it after editing `users.toml`, `nsqd.extra.cfg` or `outbox-relay.cfg`. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
     'The install script restarts only what has changed, and then waits until `tsq ok-to-stop` succeeds. If the cluster had a problem before the restart, it warns and waits only for its own servers, so that it can be used for repairs. It refuses a machine that has another address, less than four fifths of `--disk` free at the first installation, or the configuration of another cluster.',
     "With `--from`, a single machine [grows into the cluster](../../guides/run/growing.md). Its options are copied to `nsqd.extra.cfg` and its users to `users.toml`, apart from its addresses, discovery and TLS. Its install script restarts nsqd only once the other machines are ready. It refuses if the configuration has changed since the copy, if the unit gives nsqd other flags or variables than the manual's, or if the data takes more than a twentieth of `--disk`.",
     'Once `outbox-relay.cfg` names a database, every machine runs an [outbox relay](../../guides/run/machines.md#the-outbox-relay) as the user `app`, with its metrics on port 4182.',
@@ -105,7 +102,11 @@ export const init = defineVerb({
       diskBytes,
       aliases,
       version: VERSION,
+      ...(options.requiresLogins && saved?.isOpen === true && { isOpen: false, isClosing: true }),
+      ...(options.reopens && { isOpen: true }),
     }
+    if (options.reopens && (options.requiresLogins || saved?.isOpen === undefined))
+      throw new UsageError('--reopen only undoes an earlier --require-logins')
     if (diskBytes === 0) throw new UsageError('--disk is required, such as --disk=100GB')
     if (hosts.length > 0 && hosts.toSorted().join() !== hostsOf(plan).toSorted().join()) {
       throw new Error(
@@ -134,6 +135,11 @@ export const init = defineVerb({
       folder.writePlan(plan)
     }
     await generate(folder, plan, warn, { tarball })
+    if (options.requiresLogins && plan.fleet?.options['gossip_key_file'] === '') {
+      warn(
+        'the nodes still gossip without a key. To give them one, remove gossip_key_file from cluster.json, repeat this command, and install with --force',
+      )
+    }
     if (diskBytes < ADVISED_DISK_BYTES)
       warn('a disk below 10GB leaves NATS little room for a backlog')
     if (former !== VERSION && options.tarball === '')
@@ -142,7 +148,7 @@ export const init = defineVerb({
       `Wrote ${folder.path}. Keep it private, and keep a copy.`,
       `NATS may store ${formatSize(diskBudget(diskBytes).natsBytes)}, enough for a backlog of half that.`,
     )
-    if (!/^\s*auto.create.topics\s*=/m.test(readTextFile(folder.at(EXTRA_FILE)))) {
+    if (!/^\s*auto.create.topics\s*=/m.test(readNamedTextFile(folder.at(EXTRA_FILE)))) {
       print(
         '',
         `For partitioned topics, set "auto_create_topics = false" in ${path.join(options.dir, EXTRA_FILE)} and repeat this command.`,
@@ -155,7 +161,7 @@ export const init = defineVerb({
         `If applications add jobs in PostgreSQL transactions, set postgres_url in ${path.join(options.dir, RELAY_FILE)} and repeat this command.`,
       )
     }
-    printSteps(options.dir, installOrder(plan))
+    printSteps(options.dir, plan, installOrder(plan))
     if (single !== undefined) {
       print(
         '',
@@ -176,7 +182,8 @@ export const add = defineVerb({
   async run({ options, args, warn }) {
     const { folder, plan } = open(options.dir, warn)
     await generate(folder, withMachine(plan, args.host), warn)
-    printSteps(options.dir, [args.host])
+    printNeededCertificate(folder, plan, args.host)
+    printSteps(options.dir, plan, [args.host])
   },
 })
 
@@ -194,7 +201,7 @@ export const remove = defineVerb({
     await generate(folder, next, warn)
     folder.retire(machineAt(plan, args.host))
     print(`If ${args.host} still runs, drain it; see "tsq cluster remove --help".`, NEW_ADDRESSES)
-    printSteps(options.dir, hostsOf(next))
+    printSteps(options.dir, plan, hostsOf(next))
   },
 })
 
@@ -207,7 +214,7 @@ export const replace = defineVerb({
   examples: ['10.0.0.12', '10.0.0.12 10.0.0.15'],
   notes: [
     'The old machine must stay off, because the new one takes its place in NATS. At a new address, the new one joins, and the old one is shut out, once the others are installed again. Keep the others running until `tsq ok-to-stop --wait=1h` succeeds, which means that the new one has copied everything.',
-    'Two NATS servers that start on empty disks can erase the newest streams of the third. If [two disks are lost](../../guides/run/replication.md#two-disks-are-lost), stop the remaining machine, and copy its `/var/lib/tsq-nats` to both new ones before you install them.',
+    'Two NATS servers that start on empty disks can erase the newest streams of the third. If [two disks are lost](../../guides/run/administration.md#two-disks-are-lost), stop the remaining machine, and copy its `/var/lib/tsq-nats` to both new ones before you install them.',
     "Nothing is revoked. If the old machine's keys were stolen, create a new cluster and restore a backup.",
   ],
   async run({ options, args: { old, new: successor = old }, warn }) {
@@ -218,12 +225,30 @@ export const replace = defineVerb({
       `The former ${old} must stay off.`,
       'If a second machine has lost its disk too, install nothing yet: see "tsq cluster replace --help".',
     )
-    if (successor === old) return printSteps(options.dir, [old])
+    printNeededCertificate(folder, next, successor)
+    if (successor === old) return printSteps(options.dir, plan, [old])
     folder.retire(machineAt(plan, old))
+    warnOfHostChannels(folder, machineAt(plan, old), successor, warn)
     print(NEW_ADDRESSES)
-    printSteps(options.dir, [successor, ...hostsOf(next).filter((one) => one !== successor)])
+    printSteps(options.dir, plan, [successor, ...hostsOf(next).filter((one) => one !== successor)])
   },
 })
+
+/** Only the operator knows whether the new machine's consumers use the same names. */
+function warnOfHostChannels(
+  folder: ClusterFolder,
+  { host: old, kept }: Machine,
+  successor: string,
+  warn: (text: string) => void,
+): void {
+  const file = folder.at(EXTRA_FILE)
+  const entries = [parseToml(readNamedTextFile(file))['host_channels']].flat().join().split(',')
+  const own = entries.filter((entry) => entry.endsWith(`@${kept?.broadcastAddress ?? old}`))
+  if (own.length === 0) return
+  warn(
+    `host_channels in ${file} has ${own.join(', ')}. If ${successor} is to get the same channels, put its address there, and run "tsq cluster init" before you install`,
+  )
+}
 
 export const renew = defineVerb({
   options: { dir },
@@ -235,33 +260,37 @@ export const renew = defineVerb({
     const { folder, plan } = open(options.dir, warn)
     await generate(folder, plan, warn, { renews: true })
     print(`The new certificates are valid for ${CERTIFICATE_DAYS} days.`)
-    printSteps(options.dir, hostsOf(plan))
+    printSteps(options.dir, plan, hostsOf(plan))
   },
 })
 
-function open(given: string, warn: (text: string) => void): { folder: ClusterFolder; plan: Plan } {
-  const folder = new ClusterFolder(given)
-  const plan = folder.readPlan()
-  if (plan === undefined)
-    throw new Error(`no cluster in ${folder.path}; give --dir, or run "tsq cluster init"`)
-  const { version = VERSION } = plan
-  if (version !== VERSION)
-    warn(
-      `the machines keep the package written by tsq ${version}, but get the configuration of ${VERSION}`,
-    )
-  return { folder, plan }
+/** The cluster cannot issue a certificate that the clients of a fleet trust. */
+function printNeededCertificate(folder: ClusterFolder, { fleet }: Plan, machine: string): void {
+  if (fleet?.options['tls_cert'] === undefined) return
+  const config = parseToml(folder.read(`machines/${machine}/nsqd.cfg`).toString())
+  const [cert, key, name] = ['tls_cert', 'tls_key', 'broadcast_address'].map((one) =>
+    String(config[one]),
+  )
+  print(
+    `First give ${machine} a certificate for ${[...new Set([machine, name])].join(' and ')} from the fleet's authority, at ${cert} and ${key}.`,
+    'The user nsqd must be able to read both. Create it with: useradd --system --user-group nsqd',
+  )
 }
 
-function printSteps(folder: string, hosts: readonly string[]): void {
-  const quoted = (name: string): string => {
-    const file = path.join(folder, name)
-    return /^[\w./:-]+$/.test(file) ? file : `'${file.replaceAll("'", String.raw`'\''`)}'`
-  }
+function printSteps(folder: string, { sshUser = 'root' }: Plan, hosts: readonly string[]): void {
+  const at = (name: string): string => quoted(path.join(folder, name))
+  const flag = folder === dir.default ? '' : ` --dir=${quoted(folder)}`
+  print('', 'Install it over SSH:', `  tsq cluster install${flag}`)
   const steps = hosts.map((one) => {
-    const target = one.includes(':') ? `'root@[${one}]:'` : `root@${one}:`
-    return `  scp -r ${quoted(`machines/${one}`)} ${target} && ssh root@${one} sh ${one}/install.sh`
+    const target = one.includes(':') ? `'${sshUser}@[${one}]:'` : `${sshUser}@${one}:`
+    return `  scp -r ${at(`machines/${one}`)} ${target} && ssh ${sshUser}@${one} ${sshUser === 'root' ? '' : 'sudo '}sh ${one}/install.sh`
   })
-  print('', 'Copy and install, in this order:', steps.join(' &&\n'), '', 'Then check:')
-  const connection = `--connection-file=${quoted('admin/connection.toml')}`
-  print(`  tsq ok-to-stop --wait=10m ${connection}`, `  tsq status ${connection}`)
+  print('', 'Or copy and install it with other tools, in this order:', steps.join(' &&\n'))
+  const connection = `--connection-file=${at('admin/connection.toml')}`
+  print(
+    '',
+    'Then check:',
+    `  tsq ok-to-stop --wait=10m ${connection}`,
+    `  tsq status ${connection}`,
+  )
 }

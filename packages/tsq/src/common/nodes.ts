@@ -20,7 +20,7 @@ import {
 import { argument, CONNECTION, type Invocation, print, UsageError } from '@tsq/daemon/command'
 import { stringifyJson } from '@tsq/daemon/json'
 
-import { json, printable } from './output.ts'
+import { counted, json, printable } from './output.ts'
 import { confirm, isInteractive, safetyOptions } from './safety.ts'
 
 export const HTTP_USE: ConnectionUse = {
@@ -146,7 +146,7 @@ export function destroyOnCluster<R extends AdminResult>(
   ])
 }
 
-function perNode<R extends AdminResult>(
+export function perNode<R extends AdminResult>(
   result: R,
   describe: (node: R['nodes'][number]) => string,
 ): string[] {
@@ -155,9 +155,14 @@ function perNode<R extends AdminResult>(
   return [...lines, ...absent]
 }
 
-/** Names what a deletion removes apart from messages. */
-export function alsoDiscardedLines({ alsoDiscarded }: DiscardResult): string[] {
-  return alsoDiscarded === undefined ? [] : [`also discarded: ${alsoDiscarded.join(', ')}`]
+/** The result of emptying or deleting, and what a deletion removes apart from messages. */
+export function discardLines(verb: 'delete' | 'empty', result: DiscardResult): string[] {
+  const done = verb === 'delete' ? 'deleted' : 'emptied'
+  const { alsoDiscarded } = result
+  return [
+    ...perNode(result, ({ messages }) => `${done}, ${counted(messages, 'message')} discarded`),
+    ...(alsoDiscarded === undefined ? [] : [`also discarded: ${alsoDiscarded.join(', ')}`]),
+  ]
 }
 
 export function nodeNames({ nodes }: AdminResult): string {

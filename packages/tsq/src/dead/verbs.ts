@@ -1,23 +1,25 @@
 // `tsq dead list|return|drop`
 
 import type { DeadLetter, Admin, DeadLetterList } from '@tsq/admin/api'
+import { settlingDead } from '@tsq/admin/changes'
 import { boolean, integer, text } from '@tsq/daemon'
-import { argument, defineVerb, optional, type Verb } from '@tsq/daemon/command'
+import { argument, defineVerb, optional, UsageError, type Verb } from '@tsq/daemon/command'
 import { expectedWhere, parseFailure, parseWhere, WHERE } from '@tsq/nsqd'
 
 import { counted } from '../common/output.ts'
 import { MAX_JSON_BODY_BYTES, previewOf, withJsonBody } from '../common/body.ts'
 import { chosenIdOf, jobLabelsOf } from '../common/job-labels.ts'
 import { withoutDefault } from '../common/selector.ts'
+import { askAndChange } from '../common/change.ts'
 import { channelArgs } from '../common/channel-argument.ts'
-import { clusterOptions, destroyOnCluster, destructiveOptions, onCluster } from '../common/nodes.ts'
+import { clusterOptions, destructiveOptions, onCluster, perNode } from '../common/nodes.ts'
 import { idsOf } from './ids.ts'
 import { latestOfEachId } from './reused-ids.ts'
 
 const group = 'Selection'
 const WHY = '"requeued", "rejected", "timed out", "connection lost" or "expired"'
 
-const selectors = {
+export const selectors = {
   where: withoutDefault(
     text({
       flag: 'where',
@@ -99,18 +101,22 @@ export const list = defineVerb({
   },
 })
 
-export const returnLetters = settling('returnDeadLetters', 'Return', 'returned')
-export const drop = settling('dropDeadLetters', 'Drop', 'dropped')
+export const returnLetters = settling('return', 'returned')
+export const drop = settling('drop', 'dropped')
 
-function settling(
-  method: 'returnDeadLetters' | 'dropDeadLetters',
-  action: string,
-  done: string,
-): Verb {
+function settling(verb: 'return' | 'drop', done: string): Verb {
   const doc = 'maximum number of dead letters in the whole cluster, oldest first on each nsqd'
   return defineVerb({
     options: {
       ...selectors,
+      error: withoutDefault(
+        text({
+          flag: 'error',
+          default: '',
+          group,
+          doc: 'only the dead letters of one group, by its ERROR in "tsq dead groups"',
+        }),
+      ),
       limit: withoutDefault(integer({ flag: 'limit', default: 0, min: 1, group, doc })),
       ...destructiveOptions,
     },
@@ -120,10 +126,11 @@ function settling(
       'orders billing --why=requeued --dry-run',
       'orders billing 18a423ccc1669000',
       'mail workers receipt-17',
+      `mail workers --error='Error: no mailbox for *'`,
     ],
     notes: [
       `Without ids or a selection flag, all current dead letters of the channel are ${done}. Other channels are not affected.`,
-      ...(method === 'returnDeadLetters'
+      ...(verb === 'return'
         ? [
             'Of several dead letters with one publish id, that id returns only the latest, unless `--where` or `--why` is given.',
           ]
@@ -131,23 +138,35 @@ function settling(
     ],
     run(call) {
       const { topic, channel, ids } = call.args
-      const { where, why, limit, isPublishId } = call.options
-      const takesLatest = method === 'returnDeadLetters' && (where ?? why) === undefined
+      const { where, why, error, limit, isPublishId } = call.options
+      if (error === '') throw new UsageError('--error needs the ERROR of a group')
+      if (error !== undefined && (ids ?? why) !== undefined)
+        throw new UsageError('--error cannot be combined with ids or --why')
+      const takesLatest = verb === 'return' && (where ?? why) === undefined
       let kept: string[] = []
-      return destroyOnCluster(call, {
-        async operation(admin, dryRun) {
+      return askAndChange(call, {
+        async change(admin) {
           const named = await idsOf(admin, topic, channel, ids, isPublishId)
           const { filter, notes } = takesLatest
             ? await latestOfEachId(admin, topic, channel, named)
             : { filter: named, notes: [] }
           kept = notes
-          return admin[method](topic, channel, { ...filter, where, why, limit, dryRun })
+          return settlingDead(
+            admin,
+            verb,
+            { topic, channel },
+            { ...filter, where, why, error, limit },
+          )
         },
-        summary: () => kept,
-        question: ({ count }) =>
-          `${action} ${counted(count, 'dead letter')} of ${topic}/${channel}`,
-        describe: ({ count, left }) =>
-          `${counted(count, 'message')} ${done}${left === 0 ? '' : `, ${left} left`}`,
+        lines: (result) => [
+          ...perNode(
+            result,
+            ({ count, left }) =>
+              `${counted(count, 'message')} ${done}${left === 0 ? '' : `, ${left} left`}`,
+          ),
+          ...kept,
+        ],
+        succeeds: ({ result }) => result.unread === undefined,
       })
     },
   })

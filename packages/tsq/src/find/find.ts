@@ -134,13 +134,14 @@ export function stateOf({
   state,
   completed,
   due,
+  children,
   client = 'an unknown consumer',
   why,
   record,
   stopping,
 }: Pick<
   JobInChannel,
-  'state' | 'completed' | 'due' | 'client' | 'why' | 'record' | 'stopping'
+  'state' | 'completed' | 'due' | 'children' | 'client' | 'why' | 'record' | 'stopping'
 >): string {
   if (record !== undefined) {
     const { outcome, added, started, finished } = record
@@ -152,6 +153,8 @@ export function stateOf({
     const took = formatDuration(Math.max(0, Date.parse(finished) - Date.parse(started)))
     return `${verb} at ${finished} by ${client} after ${took}, added at ${added}`
   }
+  if (children !== undefined)
+    return `deferred until its children have ended (${children.ended} of ${children.total} have)`
   if (state === 'deferred') return `deferred until ${due}`
   if (state === 'in_flight')
     return `in flight with ${client} until ${due}${stopping ? ', stopping' : ''}`

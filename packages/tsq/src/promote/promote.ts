@@ -1,9 +1,10 @@
-import { callJob, jobResult } from '@tsq/admin/api'
+import { promoting } from '@tsq/admin/changes'
 import { text } from '@tsq/daemon'
 import { defineVerb } from '@tsq/daemon/command'
 
+import { changeOnCluster } from '../common/change.ts'
 import { idArgs, idOptions, targetOf } from '../common/message-id.ts'
-import { clusterOptions, onCluster, topicArgs } from '../common/nodes.ts'
+import { clusterOptions, topicArgs } from '../common/nodes.ts'
 import { withoutDefault } from '../common/selector.ts'
 
 export const promote = defineVerb({
@@ -19,23 +20,17 @@ export const promote = defineVerb({
   notes: [
     'It ends the delay of a delayed publish or of a retry, and that survives a crash. The exit code is 1 if the message is not deferred.',
   ],
-  async run(call) {
-    let isPromoted = false
-    const isOk = await onCluster(
-      call,
-      async (admin) => {
-        const { channel } = call.options
-        const answer = await callJob(admin, { op: 'promote', ...targetOf(call), channel })
-        isPromoted = answer.outcome === 'done'
-        return jobResult(answer, { promoted: answer.channels ?? [] })
-      },
-      ({ nodes }) =>
+  run(call) {
+    const { topic, ...ids } = targetOf(call)
+    return changeOnCluster(call, {
+      change: (admin) => promoting(admin, { topic, channel: call.options.channel, ids }),
+      lines: ({ nodes }) =>
         nodes.map(({ node, promoted }) =>
           promoted.length > 0
             ? `${node}: due now for ${promoted.join(', ')}`
             : `${node}: not deferred; "tsq find" shows its state`,
         ),
-    )
-    return isOk && isPromoted
+      succeeds: ({ outcome }) => outcome.status === 'done',
+    })
   },
 })

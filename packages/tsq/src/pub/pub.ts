@@ -11,9 +11,11 @@ import {
   ServerError,
 } from '@tsq/client'
 import {
+  boolean,
   connectionOption,
   defineOptions,
   duration,
+  isMarkedUtf16,
   joinedAddresses,
   nsqdCaOption,
   nsqdSecretOption,
@@ -65,6 +67,12 @@ const pubOptions = defineOptions({
     group: MESSAGE,
     doc: 'file to publish as one message, byte for byte; - for standard input',
     check: (files) => (files.includes('') ? 'must be a path, or - for standard input' : undefined),
+  }),
+  isBinary: boolean({
+    flag: 'binary',
+    default: false,
+    group: MESSAGE,
+    doc: 'publish a file even if it is marked as UTF-16, which filters and handlers cannot read',
   }),
   key: text({
     flag: 'key',
@@ -125,7 +133,7 @@ export const pub = defineVerb({
     for (const word of words.filter((one) => /^@[\w./-]+\.(?:json|txt|xml|csv|bin)$/.test(one)))
       warn(`publishing "${word}" as a message; to read the file, use --file=${word.slice(1)}`)
     const bodies: Buffer[] = words.map((word) => Buffer.from(word))
-    for (const file of options.files) bodies.push(await readBody(file))
+    for (const file of options.files) bodies.push(await readBody(file, options.isBinary))
     // Each body is a publish of its own, so a later refusal would leave the earlier ones published.
     const empty = bodies.findIndex(({ length }) => length === 0)
     if (empty !== -1) throw new Error(`message ${empty + 1} is empty; nothing was published`)
@@ -144,7 +152,7 @@ function problemOf({ files, id }: PubOptions, words: readonly string[]): string 
   return id !== '' && count > 1 ? '--id is for a single message' : undefined
 }
 
-async function readBody(file: string): Promise<Buffer> {
+async function readBody(file: string, isBinary: boolean): Promise<Buffer> {
   const input: AsyncIterable<Buffer> = file === '-' ? currentIo().stdin : createReadStream(file)
   const pieces: Buffer[] = []
   let bytes = 0
@@ -159,7 +167,11 @@ async function readBody(file: string): Promise<Buffer> {
     const reason = code === 'ENOENT' ? 'no such file' : message
     throw new Error(`--file=${file}: ${reason}; nothing was published`, { cause })
   }
-  return Buffer.concat(pieces)
+  const body = Buffer.concat(pieces)
+  if (isBinary || !isMarkedUtf16(body)) return body
+  throw new Error(
+    `--file=${file}: it is UTF-16, which filters and handlers cannot read; save it as UTF-8, or add --binary to send its bytes; nothing was published`,
+  )
 }
 
 function messageOptions({ key, id, ttlMs, headers }: PubOptions): PublishOptions {
@@ -202,7 +214,9 @@ async function publish(
 ): Promise<void> {
   const login = { authSecret: readNsqdSecret(nsqdSecretFile), ...nsqdTlsOf(nsqdCaFile) }
   const nsqd = await firstReachable(nsqdTcpAddress, login)
-  await using producer = new Producer({ nsqd, ...login, queueTimeoutMs: LIMIT_MS })
+  // The producer's default would refuse bodies that nsqd's --max-msg-size allows.
+  const limits = { queueTimeoutMs: LIMIT_MS, maxMessageBytes: MAX_FILE_MIB * 2 ** 20 }
+  await using producer = new Producer({ nsqd, ...login, ...limits })
   // Failures are reported by the publish itself.
   producer.on('error', () => {})
   for (const [done, body] of bodies.entries()) {

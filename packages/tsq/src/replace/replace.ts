@@ -1,8 +1,9 @@
-import { jobHeadersOf } from '@tsq/admin/api'
+import { replacing } from '@tsq/admin/changes'
 import { boolean, duration, text } from '@tsq/daemon'
 import { argument, defineVerb } from '@tsq/daemon/command'
 
-import { clusterOptions, onCluster, topicArgs } from '../common/nodes.ts'
+import { changeOnCluster } from '../common/change.ts'
+import { clusterOptions, topicArgs } from '../common/nodes.ts'
 
 const RESULTS = {
   added: 'added; no message with this id was pending',
@@ -46,26 +47,14 @@ export const replace = defineVerb({
   notes: [
     "The topic needs `track_ids`. Of the earlier message only a job's name, priority, attempts and retry delays are kept. The exit code is 1 if that is in flight, unless `--after-run` is given.",
   ],
-  async run(call) {
+  run(call) {
     const { topic, id, message } = call.args
     const { delayMs, key, token, afterRun } = call.options
-    let isRunning = false
-    const isOk = await onCluster(
-      call,
-      async (admin) => {
-        const { headers, warnings } = await jobHeadersOf(admin, topic, id)
-        const done = await admin.replace(topic, id, message, {
-          headers,
-          delayMs,
-          afterRun,
-          key: key || undefined,
-          token: token || undefined,
-        })
-        isRunning = done.result === 'running'
-        return { ...done, warnings: [...done.warnings, ...warnings] }
-      },
-      ({ nodes }) => nodes.map(({ node, result }) => `${node}: ${RESULTS[result]}`),
-    )
-    return isOk && !isRunning
+    const options = { delayMs, afterRun, key: key || undefined, token: token || undefined }
+    return changeOnCluster(call, {
+      change: (admin) => replacing(admin, { topic, publishId: id, body: message }, options),
+      lines: ({ nodes }) => nodes.map(({ node, result }) => `${node}: ${RESULTS[result]}`),
+      succeeds: ({ result }) => result.result !== 'running',
+    })
   },
 })

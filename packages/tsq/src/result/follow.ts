@@ -33,7 +33,8 @@ export async function followJob(
   const ending = new AbortController()
   const { signal } = ending
   try {
-    const last = followToEnd(stepsOf(caller, watch, signal, options.onWait), { signal, onChange })
+    const steps = stepsOf(caller, signal, options.onWait)
+    const last = followToEnd(steps, watch, { signal, onChange })
     return await (timeoutMs === 0
       ? last
       : withTimeout(systemTimers, timeoutMs, last, () => undefined))
@@ -45,14 +46,12 @@ export async function followJob(
 
 function stepsOf(
   caller: JobCaller,
-  watch: Watched,
   signal: AbortSignal,
   onWait: AdminOptions['onWait'],
 ): FollowSteps {
-  const { topic, channel, id } = watch
   let reportedSinceMs: number | undefined
   return {
-    follow: (options) => caller.follow(watch, options),
+    follow: (watch, options) => caller.follow(watch, options),
     async beforeRetry(error, retries, sinceMs) {
       signal.throwIfAborted()
       if (!isOutage(error) || performance.now() - sinceMs >= OUTAGE_MS) throw explained(error)
@@ -60,8 +59,8 @@ function stepsOf(
       reportedSinceMs = sinceMs
       await sleep(backoffMs(BACKOFF, retries), undefined, { signal })
     },
-    isPending: () =>
-      caller.ask({ op: 'find', topic, channel, id }).then(
+    isPending: (find) =>
+      caller.ask(find).then(
         ({ job }) => isPendingState(job?.state),
         (error: unknown) => {
           if (isOutage(error)) return false

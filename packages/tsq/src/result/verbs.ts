@@ -123,6 +123,7 @@ function lineOf(job: JobView): string {
     outcome === 'unknown' ? 'finished or removed' : state,
     ...(job.stopping === true ? ['stopping'] : []),
     ...(due === undefined ? [] : [`until ${new Date(due).toISOString()}`]),
+    ...(job.children ? [`${job.children.ended} of ${job.children.total} children have ended`] : []),
     ...(attempts ? [counted(attempts, 'attempt')] : []),
     ...(error !== undefined && state === 'delayed' ? [`last error: ${printable(error)}`] : []),
     ...(progress ? [`progress: ${oneLine(progress)}`] : []),
@@ -139,6 +140,7 @@ function jsonOf(call: Call, { job, failure }: End): string {
     due: job?.due === undefined ? undefined : new Date(job.due).toISOString(),
     error: job?.error,
     stopping: job?.stopping,
+    children: job?.children,
     progressJson: job?.progress_json,
     resultJson: job?.result_json,
   })

@@ -1,7 +1,7 @@
 // `tsq schedule set|list|show|pause|unpause|run|delete`
 
 import type { Schedule, ScheduleDefinition } from '@tsq/admin/api'
-import { integer, text } from '@tsq/daemon'
+import { actingOnSchedule, deletingSchedule, savingSchedule } from '@tsq/admin/changes'
 import {
   argument,
   type Column,
@@ -11,72 +11,19 @@ import {
   UsageError,
   type Verb,
 } from '@tsq/daemon/command'
-import { MAX_PRIORITY } from '@tsq/protocol'
 
-import { printable } from '../common/output.ts'
-import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
-import { withoutDefault } from '../common/selector.ts'
+import { askAndChange, changeOnCluster } from '../common/change.ts'
+import { safetyOptions } from '../common/safety.ts'
 import { clusterOptions, onCluster, topicArgs } from '../common/nodes.ts'
+import { definitionOptions } from './definition-options.ts'
+import { inZone } from './in-zone.ts'
 
-const group = 'Schedule'
 const GUIDE = 'See [the schedules guide](../../guides/build/delays-and-schedules.md#schedules).'
 const args = { name: argument('the name of the schedule') }
 
-const option = (flag: string, doc: string) =>
-  withoutDefault(text({ flag, default: '', group, doc }))
-
 export const set = defineVerb({
   options: {
-    cron: option('cron', 'when to publish: five cron fields, or six with the second first'),
-    zone: option('zone', 'IANA time zone of --cron, such as Europe/Berlin; UTC by default'),
-    every: option('every', 'interval to publish at, such as 10m, instead of --cron'),
-    key: option(
-      'key',
-      "ordering key of the schedule's messages; with order_by=key, runs then do not overlap",
-    ),
-    id: option(
-      'id',
-      'id of its messages; with track_ids=yes, a run is skipped while the last one is pending',
-    ),
-    jobName: option('job-name', 'name of its jobs, by which a Queue chooses their handler'),
-    priority: integer({
-      flag: 'priority',
-      default: 0,
-      min: -MAX_PRIORITY,
-      max: MAX_PRIORITY,
-      group,
-      doc: 'priority of its messages, for a channel with priorities=yes; the lowest goes first',
-    }),
-    maxAttempts: withoutDefault(
-      integer({
-        flag: 'max-attempts',
-        default: 0,
-        min: 1,
-        group,
-        doc: 'max_attempts of its messages, for a channel with message_retries=yes',
-      }),
-    ),
-    retry: option(
-      'retry',
-      'backoff of its messages, such as 1s..10m or off, for a channel with message_retries=yes',
-    ),
-    maxRunTime: option(
-      'max-run-time',
-      'limit on the run time of each attempt of its messages, such as 10m',
-    ),
-    missed: option(
-      'missed',
-      'what to publish after more than a minute of downtime: once (the default), skip or all',
-    ),
-    maxMissed: withoutDefault(
-      integer({
-        flag: 'max-missed',
-        default: 0,
-        min: 1,
-        group,
-        doc: 'with --missed=all: how many of the latest missed runs to publish; 100 by default',
-      }),
-    ),
+    ...definitionOptions,
     ...clusterOptions,
   },
   args: {
@@ -102,16 +49,15 @@ export const set = defineVerb({
     // 0 is the flag's default, and is not stored.
     const priority = call.options.priority || undefined
     const job = { id, jobName, priority, maxAttempts, retry, maxRunTime }
-    return onCluster(
-      call,
-      (admin) =>
-        admin.setSchedule(name, { topic, body, key, ...job, cron, zone, every, missed, maxMissed }),
-      ({ nodes }) =>
+    const definition = { topic, body, key, ...job, cron, zone, every, missed, maxMissed }
+    return changeOnCluster(call, {
+      change: (admin) => savingSchedule(admin, name, definition),
+      lines: ({ nodes }) =>
         nodes.map(
           (one) =>
             `${name}: ${one.changed ? 'set' : 'unchanged'}, ${locationOf(one)}; ${stateOf(one)}`,
         ),
-    )
+    })
   },
 })
 
@@ -125,6 +71,9 @@ const columns: readonly Column<Schedule>[] = [
 
 export const list = defineVerb({
   examples: ['--json'],
+  notes: [
+    "For the schedules that a queue's `schedule()` has added, see [`tsq queue-schedule`](tsq-queue-schedule.md).",
+  ],
   options: clusterOptions,
   run: (call) =>
     onCluster(
@@ -147,14 +96,10 @@ export const show = defineVerb({
     ),
 })
 
-export const pause = acting(
-  'pauseSchedule',
-  stateOf,
-  'Due times during a pause are never published.',
-)
-export const unpause = acting('unpauseSchedule', stateOf, 'It resumes at its next due time.')
+export const pause = acting('pause', stateOf, 'Due times during a pause are never published.')
+export const unpause = acting('unpause', stateOf, 'It resumes at its next due time.')
 export const run = acting(
-  'runSchedule',
+  'run',
   ({ requested, error }) =>
     requested === 0 ? 'published' : `requested, and not published yet${error ? `: ${error}` : ''}`,
   "The message is due now, and is published even if the schedule is paused. Later due times stay as they are. It fails while a message with the schedule's id is pending.",
@@ -168,28 +113,15 @@ export const remove = defineVerb({
   notes: ['Messages that it has published stay in their topic.'],
   run(call) {
     const { name } = call.args
-    const { dryRun, yes } = call.options
-    if (dryRun) {
-      const lines = [`${name}: deleted`, 'dry run: nothing was changed']
-      return onCluster(
-        call,
-        (admin) => admin.schedule(name),
-        () => lines,
-      )
-    }
-    return onCluster(
-      call,
-      async (admin) => {
-        if (!yes && isInteractive()) await confirm(`Delete the schedule ${printable(name)}?`)
-        return admin.deleteSchedule(name)
-      },
-      () => [`${name}: deleted`],
-    )
+    return askAndChange(call, {
+      change: (admin) => deletingSchedule(admin, name),
+      lines: () => [`${name}: deleted`],
+    })
   },
 })
 
 function acting(
-  method: 'pauseSchedule' | 'unpauseSchedule' | 'runSchedule',
+  verb: 'pause' | 'unpause' | 'run',
   describe: (schedule: Schedule) => string,
   note: string,
 ): Verb {
@@ -199,11 +131,10 @@ function acting(
     examples: ['nightly'],
     notes: [note],
     run: (call) =>
-      onCluster(
-        call,
-        (admin) => admin[method](call.args.name),
-        ({ nodes }) => nodes.map((one) => `${one.name}: ${describe(one)}`),
-      ),
+      changeOnCluster(call, {
+        change: (admin) => actingOnSchedule(admin, verb, call.args.name),
+        lines: ({ nodes }) => nodes.map((one) => `${one.name}: ${describe(one)}`),
+      }),
   })
 }
 
@@ -221,11 +152,6 @@ function stateOf({ paused, error, next: [next], zone, last = '', overlaps }: Sch
   if (next === undefined) return 'never due again'
   const isSkipping = overlaps !== undefined && overlaps.last > last
   return `next run ${inZone(next, zone)}${isSkipping ? '; skipped the last, as its id was pending' : ''}`
-}
-
-/** Swedish dates are in the order of ISO 8601. */
-function inZone(time: string, zone = 'UTC'): string {
-  return `${new Date(time).toLocaleString('sv-SE', { timeZone: zone })} ${zone}`
 }
 
 function detailsOf(schedule: Schedule): string[] {

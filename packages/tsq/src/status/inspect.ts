@@ -42,6 +42,7 @@ interface Scope {
   readonly wholeCluster: boolean
   /** 0 for no limit. */
   readonly maxUnconsumedMs: number
+  readonly replacedHosts?: readonly string[]
 }
 
 /** Checks the flags once. The function that it returns asks the cluster anew at each call. */
@@ -82,6 +83,7 @@ async function inspect(
       servers,
       isWholeCluster: scope.wholeCluster,
       maxUnconsumedMs,
+      replacedHosts: scope.replacedHosts ?? [],
       nsqdSecret: readNsqdSecret(given.nsqdSecretFile),
       ...nsqdTlsOf(given.nsqdCaFile),
     })

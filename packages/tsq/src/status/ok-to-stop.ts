@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { defineOptions, duration } from '@tsq/daemon'
+import { defineOptions, duration, textList } from '@tsq/daemon'
 import { defineVerb, print, printJson } from '@tsq/daemon/command'
 
 import { printable } from '../common/output.ts'
@@ -27,13 +27,18 @@ export const okToStop = defineVerb({
       min: 0,
       doc: 'keep asking for this long until the answer is yes; 0 to ask once',
     }),
+    replacedHosts: textList({
+      flag: 'replaced',
+      doc: 'host of a machine that has been replaced at another address, and that the nodes test until they are restarted; their links to it are not judged',
+    }),
   }),
   examples: ['', '--wait=10m --lookupd-http-address=lookup1:4161'],
   notes: [
     'The exit code is 0 if the cluster can do without any one machine now, and 1 if it cannot or if that could not be checked. Run it before you stop a machine, and again before the next. It finds the cluster as `tsq status` does, and stops nothing. See [what it checks](../operations.md#stopping-a-machine).',
   ],
   async run(call) {
-    const inspect = inspector(call, { wholeCluster: true, maxUnconsumedMs: 0 })
+    const { replacedHosts } = call.options
+    const inspect = inspector(call, { wholeCluster: true, maxUnconsumedMs: 0, replacedHosts })
     const endMs = performance.now() + call.options.waitMs
     let reportedMs = -Infinity
     let answer = (await inspect()).okToStop

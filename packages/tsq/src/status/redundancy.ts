@@ -6,6 +6,7 @@ import {
   type Finding,
   groupBy,
   listed,
+  majorityProblemOf,
   natsServersOf,
   type NodeReport,
   partlyReplicatedTopics,
@@ -51,6 +52,7 @@ const UNLESS_NOTICE: Reasons = {
   NO_QUORUM: 'a node cannot write to NATS',
   NATS_SERVER_DOWN: 'a NATS server is unavailable',
   NATS_SERVER_MISSING: 'a NATS server is unavailable',
+  NATS_NAME_SHARED: 'two NATS servers have the same name',
   NATS_SERVER_SLOW: 'a NATS server is unavailable',
   NATS_ALMOST_FULL: 'the disk of a NATS server is nearly full',
   STREAM_DAMAGED: 'NATS has lost messages',
@@ -114,7 +116,9 @@ function natsReasons(all: readonly NodeReport[]): string[] {
   // Each node tests all streams, so one is enough.
   const catchUp = catchUpOf(nodes)
   if (catchUp === undefined) return ['no node has tested whether NATS has caught up']
+  const majority = majorityProblemOf(nodes)
   return [
+    ...(majority === undefined ? [] : [majority]),
     ...(catchUp.behind.length > 0 ? [`NATS has not caught up on ${listed(catchUp.behind)}`] : []),
     ...(catchUp.error === undefined ? [] : [catchUp.error]),
   ]

@@ -10,6 +10,7 @@ import {
   type SettingsResult,
   type TopicSummary,
 } from '@tsq/admin/api'
+import { type Change, changingSettings } from '@tsq/admin/changes'
 import { defineOptions, duration } from '@tsq/daemon'
 import {
   alignColumns,
@@ -27,6 +28,7 @@ import { CHANNEL_SETTINGS, problemsOfSettings, SETTINGS } from '@tsq/nsqd'
 import { formatDuration } from '@tsq/protocol'
 
 import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
+import { changeOnCluster, confirmPreview } from '../common/change.ts'
 import { channelArgs } from '../common/channel-argument.ts'
 import { clusterOptions, hint, onCluster, topicArgs } from '../common/nodes.ts'
 import { escaped } from '../common/output.ts'
@@ -153,29 +155,30 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
         if (isInteractive() && !call.options.yes) await confirm(`${FIXED}. Partition ${topic}?`)
         else call.warn(`note: ${FIXED}`)
       }
-      const set = async (admin: Admin): Promise<SettingsResult> => {
+      const confirmed = async (admin: Admin): Promise<Change<SettingsResult>> => {
         const advice = `create it first: tsq channel create ${topic} ${channel}`
-        const filter = change['filter'] ?? 'off'
-        if (channel !== undefined && filter !== 'off')
-          await confirmFilter(call, admin, topic, channel, filter).catch(
+        const { filter, ...others } = change
+        if (channel !== undefined && (filter ?? 'off') !== 'off')
+          await confirmFilter(call, admin, topic, channel, filter!).catch(
             hint('CHANNEL_NOT_FOUND', advice),
           )
+        if (isInteractive() && !call.options.yes) {
+          const preview = await changingSettings(admin, { topic, channel }, others).preview()
+          if (preview.effect === 'loss') await confirmPreview(call, preview)
+        }
         if (isPartitioning && !call.options.yes) await confirmReordering(admin, topic, change)
-        const request =
-          channel === undefined
-            ? admin.setTopicSettings(
-                topic,
-                change,
-                isPartitioning && maxPauseMs > 0 ? { maxPauseMs } : {},
-              )
-            : admin.setChannelSettings(topic, channel, change)
-        const result = await request.catch(hint('CHANNEL_NOT_FOUND', advice))
-        if (result.failed.some(({ code }) => code === 'CHANNEL_NOT_FOUND'))
-          call.warn(`the channel is missing on some nodes; ${advice}`)
-        for (const note of listingNotes(topic, result)) call.warn(note)
-        return result
+        const options = isPartitioning && maxPauseMs > 0 ? { maxPauseMs } : {}
+        const saving = changingSettings(admin, { topic, channel }, change, options)
+        const apply = async () => {
+          const done = await saving.apply().catch(hint('CHANNEL_NOT_FOUND', advice))
+          if (done.result.failed.some(({ code }) => code === 'CHANNEL_NOT_FOUND'))
+            call.warn(`the channel is missing on some nodes; ${advice}`)
+          for (const note of listingNotes(topic, done.result)) call.warn(note)
+          return done
+        }
+        return { ...saving, apply }
       }
-      return onCluster(call, set, coverageLines)
+      return changeOnCluster(call, { change: confirmed, lines: coverageLines })
     },
   })
 }

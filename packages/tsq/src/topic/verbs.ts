@@ -1,15 +1,15 @@
 // `tsq topic list|create|delete|empty|pause|unpause`
 
-import type { Admin, TopicSummary } from '@tsq/admin/api'
+import type { TopicSummary } from '@tsq/admin/api'
+import { discarding, pausing } from '@tsq/admin/changes'
 import { type Column, defineVerb, plain, tableLines, type Verb } from '@tsq/daemon/command'
 
 import { levelText } from './level.ts'
-import { counted } from '../common/output.ts'
+import { askAndChange, changeOnCluster } from '../common/change.ts'
 import {
-  alsoDiscardedLines,
   clusterOptions,
-  destroyOnCluster,
   destructiveOptions,
+  discardLines,
   nodeNames,
   onCluster,
   topicArgs,
@@ -42,40 +42,34 @@ export const list = defineVerb({
     ),
 })
 
-export const create: Verb = {
-  ...action('createTopic'),
+export const create = defineVerb({
+  options: clusterOptions,
+  args: topicArgs,
+  examples: ['orders'],
   adviceOnFlag: () => 'to create a topic with settings, use "tsq topic set <topic> name=value"',
-}
-export const pause = action('pauseTopic')
-export const unpause = action('unpauseTopic')
-export const remove = discarding(
-  'deleteTopic',
-  'Delete',
-  'deleted',
+  run: (call) => onCluster(call, (admin) => admin.createTopic(call.args.topic)),
+})
+export const pause = pausingVerb('pause')
+export const unpause = pausingVerb('unpause')
+export const remove = discardingVerb(
+  'delete',
   'Retained history and settings are deleted too. The reported number counts unfinished messages, once per channel.',
 )
-export const empty = discarding(
-  'emptyTopic',
-  'Empty',
-  'emptied',
+export const empty = discardingVerb(
+  'empty',
   'A topic holds such messages while it is paused or has no channel. To discard the backlog of a channel, use `tsq channel empty`.',
 )
 
-function action(method: 'createTopic' | 'pauseTopic' | 'unpauseTopic'): Verb {
+function pausingVerb(verb: 'pause' | 'unpause'): Verb {
   return defineVerb({
     options: clusterOptions,
     args: topicArgs,
     examples: ['orders'],
-    run: (call) => onCluster(call, (admin) => admin[method](call.args.topic)),
+    run: (call) => changeOnCluster(call, { change: (admin) => pausing(admin, verb, call.args) }),
   })
 }
 
-function discarding(
-  method: 'deleteTopic' | 'emptyTopic',
-  verb: string,
-  done: string,
-  note: string,
-): Verb {
+function discardingVerb(verb: 'delete' | 'empty', note: string): Verb {
   return defineVerb({
     options: destructiveOptions,
     args: topicArgs,
@@ -83,31 +77,10 @@ function discarding(
     examples: ['orders --dry-run'],
     notes: [note],
     run: (call) =>
-      destroyOnCluster(call, {
-        async operation(admin, dryRun) {
-          const result = await admin[method](call.args.topic, { dryRun })
-          // On a terminal a dry run comes first, and the advice must not be given twice.
-          const isLast = dryRun === call.options.dryRun
-          if (method === 'emptyTopic' && isLast && result.ok && result.messages === 0)
-            (await backlogAdvice(admin, call.args.topic)).forEach(call.warn)
-          return result
-        },
-        question: ({ messages }) =>
-          `${verb} topic ${call.args.topic} and discard ${counted(messages, 'unfinished message')}`,
-        describe: ({ messages }) => `${done}, ${counted(messages, 'message')} discarded`,
-        summary: alsoDiscardedLines,
+      askAndChange(call, {
+        change: (admin) => discarding(admin, verb, call.args),
+        lines: (result) => discardLines(verb, result),
+        printsNotes: verb === 'empty',
       }),
   })
-}
-
-/** Whoever empties a topic that holds nothing usually means the messages that wait in its channels. */
-async function backlogAdvice(admin: Admin, topic: string): Promise<string[]> {
-  // The topic was emptied, so the command must not fail for lack of this advice.
-  const listed = await admin.listChannels(topic).catch(() => undefined)
-  return (listed?.channels ?? [])
-    .filter(({ depth, deferred }) => depth + deferred > 0)
-    .map(
-      ({ name, depth, deferred }) =>
-        `the channel ${name} keeps its ${counted(depth + deferred, 'message')}; to discard them, run "tsq channel empty ${topic} ${name}"`,
-    )
 }

@@ -126,7 +126,7 @@ export class Cluster {
     until.kill.addEventListener('abort', () => cluster.#kill(), { once: true })
     try {
       // Without a state file, `tsq down` could not find this process.
-      cluster.#stateWriter.write()
+      cluster.#stateWriter.writeFirst()
       await cluster.#startAll(until.stop)
     } catch (error) {
       await cluster.close()

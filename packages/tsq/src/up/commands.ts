@@ -60,7 +60,11 @@ export const up = defineVerb({
       options.topology === ''
         ? undefined
         : (await import('./topology.ts')).provisionFrom(options.topology)
-    return supervise(options, flags, provision)
+    try {
+      await supervise(options, flags, provision)
+    } finally {
+      if (options.stopWithStdin) process.stdin.destroy()
+    }
   },
 })
 
@@ -87,6 +91,7 @@ async function supervise(
       stop.abort()
     })
   }
+  if (options.stopWithStdin) process.stdin.on('end', () => stop.abort()).resume()
   const cluster = await Cluster.start(
     { ...options, nsqdFlags },
     {

@@ -100,6 +100,12 @@ export const upOptions = {
     group: CLUSTER,
     doc: 'file of topics, channels and schedules to apply at every start, except for changes that would discard messages',
   }),
+  stopWithStdin: boolean({
+    flag: 'stop-with-stdin',
+    default: false,
+    group: CLUSTER,
+    doc: 'stop when standard input closes, so that the cluster ends with a test that has started it',
+  }),
   // `defineOptions` reserves this flag for a daemon's own file.
   config: text({
     flag: 'config',

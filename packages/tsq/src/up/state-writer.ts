@@ -19,6 +19,15 @@ export class StateWriter {
     renameSync(`${this.#file}.tmp`, this.#file)
   }
 
+  /** Like {@link write}, but leaves a full disk to {@link update}, because consumers must be able to free it. */
+  writeFirst(): void {
+    try {
+      this.write()
+    } catch (error) {
+      if (!['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+    }
+  }
+
   /** A full disk must not end the cluster, so a failure is reported once, and retried until it works. */
   update(warn: (text: string) => void): void {
     const wasFailing = this.#retry !== undefined

@@ -103,10 +103,10 @@ test('topic show prints the value in effect in place of a hidden one', async (t)
 })
 
 test('a huge filter or file gets a short refusal that names the limit', async (t) => {
-  const text = `[topics.t.channels.c]\nfilter = 'json:/a in ${'a'.repeat(17 * 1024 * 1024)}'`
+  const text = `[topics.t.channels.c]\nfilter = 'json:/a in ${'a'.repeat(15 * 1024 * 1024)}'`
   for (const [file, limit] of [
     [fileWith(t, text), /the limit is 1000/],
-    ['/dev/zero', /the limit is 512 ?MiB/],
+    ['/dev/zero', /the limit is 16 ?MiB/],
   ] as const) {
     const { code, err } = await tsq('apply', file)
     assert.match(err, limit)

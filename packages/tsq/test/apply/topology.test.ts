@@ -42,22 +42,21 @@ test('each mistake is named with its table', () => {
     '[topics.a.channels.b]\nretain_for = "1d"': /only be set on a topic/,
     '[topics.a]\nretention.ms = 1': /As a setting, write retain_for/,
     '[topics.a]\nrat = 1\n[topics.b]\nttl = "x"': /did you mean rate[^]*\[topics.b\] ttl/,
-    '[topics.a]\norder_by = "json:/\ufffd"': /line 2: .*UTF-8/,
     '[schedules.s]\ntopic = "t"\nbody = "x"': /\[schedules.s\] give either cron or every/,
   }
   for (const [text, message] of Object.entries(mistakes))
     assert.throws(() => parseTopology(text, 'file'), message, text)
 })
 
-test('any text that an export writes is read back', () => {
+test('any text that an export writes is read back', async () => {
   const property = fc.property(fc.string({ unit: 'binary', minLength: 1 }), fc.string(), (a, b) => {
     const text = `[schedules.s]\ntopic = "t"\nevery = "1m"\nbody = ${tomlValue(a + b)}`
     assert.equal(parseTopology(text, 'file').schedules.get('s')!['body'], a + b)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
-test('any structure is either read or refused with a message', () => {
+test('any structure is either read or refused with a message', async () => {
   const key = fc.constantFrom(
     'topics',
     'channels',
@@ -78,5 +77,5 @@ test('any structure is either read or refused with a message', () => {
       }
     }
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

@@ -11,7 +11,7 @@ import { tarGzOf } from '../../src/archive/tar.ts'
 test('tar reads names and sizes on both sides of each limit', () => {
   using folder = new TempFolder('tar')
   const files = [0, 1, 511, 512, 513].map((bytes, i) => ({
-    name: `${'d'.repeat(i * 30 + 1)}/é ${'f'.repeat(i === 0 ? 95 : 97)}`,
+    name: `${'d'.repeat(i * 24 + 1)}/é ${'f'.repeat(i === 0 ? 95 : 97)}`,
     content: Buffer.alloc(bytes, i),
     isExecutable: i % 2 === 0,
   }))
@@ -30,7 +30,8 @@ test("an archive is packed to the same bytes, with an added nats-server but none
   writeFileSync(folder.at(MANIFEST_FILE), JSON.stringify({ name: 'tsq-1', files: ['bin/tsq'] }))
   const packed = packArchive(folder.path)
   const listing = execFileSync('tar', ['-tzf', '-'], { input: packed, encoding: 'utf8' })
-  assert.equal(listing, `tsq-1/bin/nats-server\ntsq-1/bin/tsq\ntsq-1/${MANIFEST_FILE}\n`)
+  const names = ['', 'bin/', 'bin/nats-server', 'bin/tsq', 'lib/', MANIFEST_FILE]
+  assert.equal(listing, names.map((name) => `tsq-1/${name}\n`).join(''))
   writeFileSync(folder.at('bin/ca.key'), 'secret')
   utimesSync(folder.at('bin/tsq'), 1, 1)
   assert.deepEqual(packArchive(folder.path), packed)
@@ -47,4 +48,17 @@ test('tsq is called by its name only if the PATH leads to this archive', () => {
     commandOf(folder.at('my tsq'), names.map((name) => folder.at(name)).join(':'))
   assert.equal(withPath('linked', 'other'), 'tsq')
   assert.equal(withPath('other', 'linked'), `'${own}'`)
+})
+
+test('the files have the time of the build, and the folders a mode of their own', () => {
+  using folder = new TempFolder('archive')
+  mkdirSync(folder.at('lib'))
+  const manifest = { name: 'tsq-1', builtSeconds: 1_700_000_000, files: [] }
+  writeFileSync(folder.at(MANIFEST_FILE), JSON.stringify(manifest))
+  const input = packArchive(folder.path)
+  // Root gets -p by default.
+  execFileSync('sh', ['-c', 'umask 077 && tar -xzpf -'], { cwd: folder.path, input })
+  for (const name of ['tsq-1', 'tsq-1/lib'])
+    assert.equal(statSync(folder.at(name)).mode & 0o777, 0o755)
+  assert.equal(statSync(folder.at(`tsq-1/${MANIFEST_FILE}`)).mtimeMs, 1_700_000_000_000)
 })

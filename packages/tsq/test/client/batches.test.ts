@@ -129,6 +129,62 @@ test('an outage costs a bounded number of calls', async () => {
   assert.deepEqual([later.calls, later.handled.length], [34, 250])
 })
 
+const check = ({ data }: Message<number>): Error | undefined =>
+  data === 2 ? new Error('bad') : undefined
+const save = async (message: Message<number>): Promise<void> => assert.ifError(check(message))
+
+for (const [name, handler] of Object.entries<(batch: Message<number>[]) => unknown>({
+  'an Error for each message': (batch) => batch.map(check),
+  'promises of them': (batch) => batch.map(async (message) => check(message)),
+  'Promise.allSettled': (batch) => Promise.allSettled(batch.map(save)),
+  'only the errors': (batch) => batch.flatMap((message) => check(message) ?? []),
+})) {
+  test(`a batch that returns ${name} fails only the bad message`, async () => {
+    await using fixture = await openFixture({ topics: [{ match: 'orders', max_attempts: 1 }] })
+    await fixture.producer.publishManyJson('orders', [1, 2, 3])
+    const consumer = fixture.consumer<number>()
+    const reported: string[] = []
+    consumer.on('handlerError', (_, message) => reported.push(message.text()))
+    consumer.runBatch(handler, { size: 3, waitMs: HOUR_MS })
+    const bodies = (await fixture.deadLetters(1)).map(([body]) => body)
+    await until('the others are finished', () => consumer.stats.messagesFinished === 2)
+    assert.deepEqual([bodies, reported], [['2'], ['2']])
+  })
+}
+
+test('an outage does not make a dead letter of a message that was not tried alone', async () => {
+  await using fixture = await openFixture({ topics: [{ match: 'orders', max_attempts: 1 }] })
+  await fixture.producer.publishManyJson('orders', [...Array(200).keys()])
+  const consumer = fixture.consumer<number>({ leases: true })
+  const handled: number[] = []
+  consumer.runBatch(
+    (messages) => {
+      if (messages.some(({ data }) => data % 50 !== 7)) throw new Error('bad')
+      handled.push(...messages.map(({ data }) => data))
+    },
+    { size: 200, waitMs: HOUR_MS },
+  )
+  await until('all are settled', () => {
+    return consumer.stats.messagesFinished + consumer.stats.messagesRequeued === 200
+  })
+  assert.deepEqual(new Set(handled), new Set([7, 57, 107, 157]))
+})
+
+test('a last retry gets a batch of its own, so a message that hangs cannot fail it', async () => {
+  await using fixture = await openFixture({ topics: [{ match: 'orders', max_attempts: 3 }] })
+  await fixture.producer.publishManyJson('orders', [1, 2, 3])
+  const batches: string[] = []
+  fixture.consumer({ leases: true }).runBatch(
+    (messages) => {
+      batches.push(texts(messages))
+      for (const one of messages) if (one.attempts < 3) one.requeue(0, { backoff: false })
+    },
+    { size: 3, waitMs: HOUR_MS },
+  )
+  await until('each has had three attempts', () => batches.length === 5)
+  assert.deepEqual(batches, ['1 2 3', '1 2 3', '1', '2', '3'])
+})
+
 test('close returns the parts that were not tried, without counting an attempt', async () => {
   await using fixture = await openFixture({ topics: [{ match: 'orders', max_attempts: 1 }] })
   await fixture.producer.publishManyJson('orders', [1, 2])

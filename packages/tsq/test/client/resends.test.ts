@@ -58,6 +58,22 @@ const CALLS: readonly [string, number, (pool: ProducerPool) => Promise<unknown>,
   ['a batch with ids', 2, (pool) => pool.publishMany('t', ['lost', 'b'], { ids: ['a', 'b'] })],
   ['the publishes of one turn', 9, (pool) => publishAll(pool, Array<string>(9).fill('lost'))],
   [
+    'the delayed publishes of one turn',
+    6,
+    (pool) =>
+      Promise.all(
+        [9, 8, undefined, 7, 7, 6].map((s) =>
+          pool.publish('t', 'lost', s ? { delayMs: s * 10_000 } : {}),
+        ),
+      ),
+  ],
+  [
+    'publishes of one turn with headers',
+    4,
+    (pool) =>
+      Promise.all([1, 2, undefined, 4].map((a) => pool.publish('t', 'lost', { headers: { a } }))),
+  ],
+  [
     'combined publishes',
     3,
     (pool) => Promise.all([1, 2, 3].map(() => pool.publish('t', 'lost'))),
@@ -121,14 +137,39 @@ test('an id changes neither headers nor body, and no two messages share one', as
   await using consumer = new Consumer({ nsqd: broker, topic: 't', channel: 'c', headers: true })
   consumer.run((message) => void received.push(message))
   await until('all have arrived', () => received.length === sent.size)
-  for (const { body, headers, publishId } of received) {
-    assert.match(
-      publishId!,
-      /^[\da-f]{8}-[\da-f]{4}-8[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{4}74737100$/,
-    )
-    assert.ok(sent.has(body.toString()))
-    assert.deepEqual(headers, { '##id': publishId, ...sent.get(body.toString()) })
+  for (const { body, headers } of received) {
+    const { '##id': id, '##batch': _batch, ...others } = headers
+    if (id !== undefined)
+      assert.match(
+        id as string,
+        /^[\da-f]{8}-[\da-f]{4}-8[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{4}74737100$/,
+      )
+    assert.deepEqual(others, sent.get(body.toString()))
   }
+})
+
+test('a delay that is too long fails only its own publish', async (t) => {
+  const { address, stored } = await startNode(t, { count: 1 })
+  await using pool = new ProducerPool({ nsqd: address }).on('error', () => {})
+  const results = await Promise.allSettled(
+    [60_000, 60_000, 1e13, 60_000].map((delayMs) => pool.publish('t', 'x', { delayMs })),
+  )
+  assert.deepEqual(
+    results.map(({ status }) => status),
+    ['fulfilled', 'fulfilled', 'rejected', 'fulfilled'],
+  )
+  assert.equal(await stored(), 3)
+})
+
+test('messages with as many headers as nsqd takes are published', async (t) => {
+  const { address, stored } = await startNode(t, { count: 1 })
+  await using pool = new ProducerPool({ nsqd: address })
+  for (const length of [63, 64]) {
+    const headers = Object.fromEntries(Array.from({ length }, (_, i) => [`h${i}`, i]))
+    await pool.publish('t', 'a', { headers })
+    await pool.publishMany('t', ['b', 'c'], { headers })
+  }
+  assert.deepEqual([await stored(), pool.stats.connects], [6, 1])
 })
 
 test('the publishes of one turn share a command, and are sent again one by one', async (t) => {

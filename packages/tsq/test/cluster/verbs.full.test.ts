@@ -80,6 +80,34 @@ test('init advises auto_create_topics until it is set', async () => {
   assert.match(read('machines/b.example/nsqd.cfg'), /^auto_create_topics = false$/m)
 })
 
+test('install applies edits first, and refuses the folder of another release', async (t) => {
+  writeFileSync(folder.at('ssh'), '#!/bin/sh\nexit 255', { mode: 0o755 })
+  const { PATH } = process.env
+  process.env['PATH'] = `${folder.path}:${PATH}`
+  const saved = ['cluster.json', 'nsqd.extra.cfg', 'users.toml'].map((name) => [name, read(name)])
+  t.after(async () => {
+    process.env['PATH'] = PATH
+    for (const [name, text] of saved) writeFileSync(at(name!), text!)
+    await init()
+  })
+
+  writeFileSync(at('nsqd.extra.cfg'), 'msg_timeout = "2m"\n')
+  writeFileSync(at('users.toml'), read('users.toml').replace('name = "app"', 'name = "shop"'))
+  assert.match((await cluster('install')).err, /nothing was changed.*SSH/)
+  assert.match(read('machines/b.example/nsqd.cfg'), /^msg_timeout = "2m"$/m)
+  assert.match(read('machines/b.example/users.toml'), /^name = "shop"$/m)
+
+  writeFileSync(at('nsqd.extra.cfg'), 'msg_timeot = "2m"\n')
+  assert.match((await cluster('install')).err, /msg_timeot/)
+
+  const plan = { ...JSON.parse(read('cluster.json')), version: '0.7.0' }
+  writeFileSync(at('cluster.json'), JSON.stringify(plan))
+  assert.match(
+    (await cluster('install')).err,
+    /Use the tsq of 0\.7\.0, or first run "tsq cluster init"/,
+  )
+})
+
 test('invalid hosts and sizes are refused', async () => {
   for (const line of [
     'a b',
@@ -153,6 +181,11 @@ test('options that are valid only with the generated ones are accepted, and doub
   assert.equal((await init()).err, '')
 })
 
+test('a cluster that has never been open cannot be reopened', async () => {
+  assert.match((await init('--reopen')).err, /only undoes an earlier --require-logins/)
+  assert.match(read('machines/10.0.0.1/nsqd.cfg'), /^tls_required = true$/m)
+})
+
 test('an added machine changes no other, and a replacement inherits the name of its NATS server', async () => {
   const earlier = files(/example\/.*\.(cfg|conf)$/)
   await cluster('add', 'd')
@@ -161,7 +194,12 @@ test('an added machine changes no other, and a replacement inherits the name of 
   const pins = (host: string): string[] =>
     read(`machines/${host}/nats.conf`).match(/\b[\da-f]{64}\b/g)!
   const former = pins('10.0.0.1')
-  await cluster('replace', 'b.example', 'e')
+  const extra = read('nsqd.extra.cfg')
+  writeFileSync(at('nsqd.extra.cfg'), `host_channels = ["t/b@b.example", "t/d@d"]\n${extra}`)
+  const { err } = await cluster('replace', 'b.example', 'e')
+  assert.match(err, /has t\/b@b.example\. If e is to get the same channels/)
+  writeFileSync(at('nsqd.extra.cfg'), extra)
+  await init()
   // NATS admits the new machine's key in place of the old one's.
   assert.deepEqual(
     pins('10.0.0.1').map((pin, i) => pin === former[i]),

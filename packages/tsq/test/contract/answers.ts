@@ -20,6 +20,8 @@ export interface Seen {
   readonly result?: unknown
   readonly progress?: unknown
   readonly stopping?: boolean | undefined
+  readonly children?: FoundJob['children']
+  readonly parent?: string | undefined
 }
 
 export interface Answer {
@@ -41,7 +43,13 @@ export function publishIdOf(id: string | undefined): string | undefined {
 export function seenOf(job: FoundJob<Data>): Seen {
   const { id, key, data, state, attempts, outcome, error, finished, result, progress } = job
   const hasRecord = finished !== undefined
-  const reports = { result, progress, stopping: job.stopping }
+  const reports = {
+    result,
+    progress,
+    stopping: job.stopping,
+    children: job.children,
+    parent: job.parent,
+  }
   return { id: publishIdOf(id), key, data, state, attempts, outcome, error, hasRecord, ...reports }
 }
 

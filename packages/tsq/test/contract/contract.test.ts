@@ -7,11 +7,11 @@ import { SEED } from '@tsq/testing'
 import { DIFFERENCES } from './differences.ts'
 import { expectNoDifference } from './simulated/child.ts'
 
-const PAGE = new URL('../../../../../docs/guarantees.md', import.meta.url)
+const PAGE = new URL('../../../../../docs/reference/state.md', import.meta.url)
 
 void test('the manual lists exactly the intended differences', () => {
   const section = readFileSync(PAGE, 'utf8').split('## Differences between setups')[1]!
-  const lines = section.split('\n## ')[0]!.match(/^\|.*/gm)!
+  const lines = section.split('\n#')[0]!.match(/^\|.*/gm)!
   const rows = lines.slice(2).map((line) => line.split(/ *\| */).slice(1, -1))
   assert.deepEqual(
     rows,

@@ -6,6 +6,7 @@
 import type { SettingsChange } from '@tsq/admin/api'
 import { Random } from '@tsq/testing'
 
+import { withChildren } from './children.ts'
 import { withFilters } from './filters.ts'
 import { withResults } from './results.ts'
 import { type Data, MAIN_CHANNEL, type NewMessage, type Script, type Step } from './script.ts'
@@ -19,7 +20,7 @@ const STEPS = 32
 type Choice = readonly [weight: number, draw: () => Step | Step[]]
 
 export function scriptOf(seed: number): Script {
-  return withResults(withFilters(new Generator(seed).script()))
+  return withChildren(withResults(withFilters(new Generator(seed).script())))
 }
 
 class Generator {

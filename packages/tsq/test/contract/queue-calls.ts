@@ -3,7 +3,7 @@
 import { type AddOptions, type Job, JobResultError, Queue, type QueueWorker } from '@tsq/queue'
 
 import { type Answer, publishIdOf, type Seen, seenOf } from './answers.ts'
-import type { Data, NewMessage, QueueCall, Script, Step } from './script.ts'
+import type { Child, Data, NewMessage, QueueCall, Script, Step } from './script.ts'
 import type { Setup } from './setup.ts'
 
 export const DELAY_MS = 5 * 3_600_000
@@ -125,8 +125,10 @@ export class QueueCalls {
     return this.#script.orderBy === 'key' ? key : undefined
   }
 
-  #optionsOf({ id, data, isDelayed, replace, reuseId }: NewMessage): AddOptions {
-    return { id, key: this.#keyOf(data), delay: isDelayed ? DELAY_MS : undefined, replace, reuseId }
+  #optionsOf(message: NewMessage): AddOptions {
+    const { id, data, replace, reuseId } = message
+    const children = message.children?.map((child) => ({ data: child.data, delay: delayOf(child) }))
+    return { id, key: this.#keyOf(data), delay: delayOf(message), replace, reuseId, children }
   }
 
   async #work(queue: Queue<Data>, keepsRunning: boolean): Promise<Answer> {
@@ -142,7 +144,9 @@ export class QueueCalls {
       if (hasReports) job.signal.throwIfAborted()
       if (data.does === 'throw') throw new Error('failed')
       if (data.does === 'reject') deadLetter('rejected')
-      return hasReports ? { of: data.n } : undefined
+      if (!hasReports) return undefined
+      const children = (await job.children()).map(({ state, result }) => result ?? state)
+      return { of: data.n, ...(children.length > 0 && { children }) }
     }
     const worker = queue.work(handler, { concurrency: CONCURRENCY })
     await this.#setup.quiet(() => delivered.length)
@@ -165,6 +169,10 @@ export class QueueCalls {
     await this.#endJobs()
     await Promise.all(this.#instances.map((queue) => queue.close()))
   }
+}
+
+function delayOf({ isDelayed }: Child): number | undefined {
+  return isDelayed ? DELAY_MS : undefined
 }
 
 function reasonOf(error: unknown): string {

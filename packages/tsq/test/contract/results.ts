@@ -10,9 +10,13 @@ const RESULT_SEEDS = 1_000_000
 export function withResults(script: Script): Script {
   const { seed } = script
   if (seed < FIRST_RESULT_SEED || seed >= FIRST_RESULT_SEED + RESULT_SEEDS) return script
+  return addResults(script)
+}
+
+export function addResults(script: Script): Script {
   const declared = script.steps.findIndex(({ call }) => call === 'declare')
   if (declared === -1) return script
-  const random = new Random(seed + RESULT_SEEDS)
+  const random = new Random(script.seed + RESULT_SEEDS)
   const ids: string[] = []
   const steps = script.steps.flatMap((given, at): Step[] => {
     // Only a job that stays running has a progress, and can be stopped.

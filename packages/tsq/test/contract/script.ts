@@ -24,7 +24,10 @@ export interface NewMessage {
   readonly isDelayed?: boolean | undefined
   readonly replace?: true | 'after' | undefined
   readonly reuseId?: boolean | undefined
+  readonly children?: readonly Child[] | undefined
 }
+
+export type Child = Pick<NewMessage, 'data' | 'isDelayed'>
 
 export type QueueCall =
   | { call: 'declare'; attempts: number; version: number }

@@ -40,6 +40,7 @@ const ALSO_TAKES: Readonly<Record<string, string>> = {
   progress: ANY_JSON,
   'outbox.publish body': ANY_JSON,
   'createTestJob data': 'a Promise, a function, NaN',
+  'createTestJob children': 'a function',
   // nsqjs ignores the data of `respond`, and so documents.
   'message.respond data': `${ANY_JSON}, a Promise, a function`,
   reason: `${ANY_JSON}, a Promise, a function`,
@@ -103,7 +104,8 @@ function methodsOf(instance: object, open: (scene: Scene) => unknown): Call[] {
           : (entry as Parameter[])
       const valid = parameters.map(nameOf).map((one) => {
         assert.ok(one in SAMPLES, `the parameter ${one} needs a sample`)
-        return [one, SAMPLES[one]] as const
+        const isSchedule = api.name === 'queue' && name === 'schedule' && one === 'options'
+        return [one, isSchedule ? { every: '1h', data: 1 } : SAMPLES[one]] as const
       })
       const prepare: Call['prepare'] = async (scene) => {
         const self = scene.keep(await open(scene)) as Record<string, Callable>

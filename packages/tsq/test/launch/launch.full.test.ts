@@ -4,6 +4,8 @@ import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
+import { LINUX_ONLY } from '@tsq/testing'
+
 import { packageFolder } from '../../src/package-folder.ts'
 
 const LAUNCH = new URL('../../src/launch.js', import.meta.url).href
@@ -31,9 +33,9 @@ test('an old Node gets an explanation instead of a stack trace, and still runs w
 })
 
 test('a supported Node gets no warning, and no failure is hidden', () => {
-  assert.equal(launchOn(`${oldest}.0`, WORKS).stderr, '')
-  assert.match(launchOn('22.0.0', FAILS_TO_LOAD).stderr, /ERR_UNKNOWN_BUILTIN_MODULE/)
-  assert.equal(launchOn('22.0.0', 'async () => () => new Promise(() => {})').status, 13)
+  assert.equal(launchOn(`${oldest}.0.0`, WORKS).stderr, '')
+  assert.match(launchOn('28.0.0', FAILS_TO_LOAD).stderr, /ERR_UNKNOWN_BUILTIN_MODULE/)
+  assert.equal(launchOn('28.0.0', 'async () => () => new Promise(() => {})').status, 13)
 })
 
 test('nothing before the check uses syntax or imports that Node 12 lacks', () => {
@@ -44,5 +46,18 @@ test('nothing before the check uses syntax or imports that Node 12 lacks', () =>
       /\?[.?]|^(?:const .* = )?await |^import (?!.*(?:launch\.js|node:v8))/m,
       file,
     )
+  }
+})
+
+test('a command loads under a low limit on open files', { skip: LINUX_ONLY }, () => {
+  for (const command of [['nsqd.js'], ['tsq.js', 'nsqd']]) {
+    const words = [
+      process.execPath,
+      path.join(packageFolder, 'bin', command[0]!),
+      ...command.slice(1),
+    ]
+    const args = ['-c', 'ulimit -n 32; exec "$@" --version', 'sh', ...words]
+    const { status, stderr } = spawnSync('sh', args, { encoding: 'utf8' })
+    assert.deepEqual([status, stderr], [0, ''])
   }
 })

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { until } from '@tsq/testing'
 
-import { Consumer, Producer, Queue } from '../../src/index.ts'
+import { Consumer, EventBus, Producer, Queue } from '../../src/index.ts'
 import { startNsqd, tsq } from '../support/tsq.ts'
 
 const HEX_ID = '0123456789abcdef'
@@ -122,6 +122,23 @@ test('a reused id returns only its latest dead job, and cancel says how to delet
   await run('dead drop mail workers --limit=1')
   assert.match(await run('dead return mail workers sync'), /^1: .*1 dead letter, and a later/)
   assert.deepEqual(await queue.counts(), { waiting: 1, delayed: 0, running: 0, dead: 1 })
+})
+
+test('an id of several fields finds its dead letter', async (t) => {
+  const nsqd = await startNsqd(t)
+  const run = async (line: string): Promise<string> =>
+    (await tsq(...line.split(' '), `--nsqd-http-address=${nsqd.httpAddress}`)).out
+  await run('topic set shop dedupe_by=json:/source,json:/id')
+  await using bus = new EventBus({ connection: nsqd.httpAddress })
+  bus.consume('shop', 'billing', (message) => message.deadLetter('no'))
+  await bus.ready()
+  for (const source of ['web', 'app']) await bus.publish('shop', { source, id: 'e2' })
+  await until('both are dead', async () =>
+    /2 dead letters/.test(await run('dead list shop billing')),
+  )
+  assert.match(await run('dead list shop billing web,e2'), /1 dead letter[^]*"web"/)
+  assert.match(await run('dead drop shop billing web,e2'), /1 message dropped/)
+  assert.match(await run('dead list shop billing'), /1 dead letter[^]*"app"/)
 })
 
 test("a job's id that looks like a message id needs no flag", async (t) => {

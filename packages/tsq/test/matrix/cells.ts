@@ -27,6 +27,13 @@ const repeat: Cell = { kind: 'repeat' }
 const discarded = (output: RegExp): Cell => ({ kind: 'discarded', output })
 const left = (output: RegExp): Cell => ({ kind: 'left', output })
 const also = (what: string): Cell => discarded(new RegExp(`^also discarded: .*${what}`, 'm'))
+const counted = discarded(/, 1 message discarded/)
+const skipped = discarded(/1 unread skipped/)
+/** A job with one child is two messages. */
+const WITH_CHILD = new Map([
+  [counted, discarded(/, 2 messages discarded/)],
+  [skipped, discarded(/2 unread skipped/)],
+])
 
 /** The type makes a new state a compile error here, until it has its place in a group. */
 function column(cells: {
@@ -37,11 +44,13 @@ function column(cells: {
   history: Cell
   ids: Cell
   schedules: Cell
+  ofQueue: Cell
   shared: Cell
 }): Column {
   return {
     'waiting messages': cells.inChannel,
     'deferred messages': cells.inChannel,
+    'jobs with children': WITH_CHILD.get(cells.inChannel) ?? cells.inChannel,
     'running messages': cells.inChannel,
     'messages in a paused topic': cells.inTopic,
     'dead letters': cells.dead,
@@ -49,6 +58,7 @@ function column(cells: {
     history: cells.history,
     ids: cells.ids,
     schedules: cells.schedules,
+    "a queue's schedules": cells.ofQueue,
     'topic settings': cells.shared,
     'channel settings': cells.shared,
     channels: cells.shared,
@@ -66,6 +76,7 @@ function every(cell: Cell): Parameters<typeof column>[0] {
     history: cell,
     ids: cell,
     schedules: cell,
+    ofQueue: cell,
     shared: cell,
   }
 }
@@ -74,14 +85,13 @@ const KEPT = every(kept)
 const deadKept: Cell = { kind: 'kept', output: /1 dead letter of failed.c is kept/ }
 const recordsKept: Cell = { kind: 'kept', output: /messages of recorded.c are kept/ }
 const recordsLeft = left(/left behind.*finished records/)
-const counted = discarded(/, 1 message discarded/)
-const skipped = discarded(/1 unread skipped/)
 const DRAINED = {
   ...every(waits),
   records: kept,
   history: left(/left behind.*history/),
   ids: left(/left behind.*ids for dedup/),
   schedules: kept,
+  ofQueue: kept,
   shared: kept,
 }
 const ADOPTED = { ...KEPT, history: left(/left in.*history/), ids: left(/left in.*ids for dedup/) }
@@ -100,6 +110,7 @@ const REPLICATED: Record<OperationName, Column> = {
       history: also('history'),
       ids: also('ids for dedup'),
       schedules: { kind: 'kept', output: /schedule nightly is kept/ },
+      ofQueue: also("the queue's schedules"),
     }),
     'topic settings': also('max_depth'),
     'channel settings': also('c/max_attempts'),
@@ -149,6 +160,7 @@ const PLAIN: Record<OperationName, Column> = {
     ...DRAINED,
     records: recordsLeft,
     schedules: left(/left behind schedule nightly/),
+    ofQueue: left(/left behind the schedules of topic recurring/),
   }),
   'remove a node': column(AWAY),
   'lose a node': column(AWAY),
@@ -161,6 +173,7 @@ const PLAIN: Record<OperationName, Column> = {
 export function cellOf(mode: Mode, operation: OperationName, state: StateName): Cell {
   // Only a partitioned topic has a partition count to change.
   if (operation === 'resize' && mode === 'replicated') return { kind: 'none' }
+  if (state === "a queue's schedules" && mode === 'replicated') return { kind: 'none' }
   return { 'without NATS': PLAIN, replicated: REPLICATED, partitioned: PARTITIONED }[mode][
     operation
   ][state]

@@ -10,8 +10,9 @@ import type {
   Schedule,
   TopicSummary,
 } from '@tsq/admin/api'
+import type { CallsResponse, JobAnswer } from '@tsq/protocol'
 
-import type { World } from './world.ts'
+import type { Node, World } from './world.ts'
 
 /** On how many of the nodes that need it a state exists. */
 export type Presence = 'all' | 'some' | 'none'
@@ -55,6 +56,18 @@ export const STATES = {
     topic: 'deferred',
     stage: (world, topic) => publish(world, `${topic}&defer=3000000`),
     probe: (world, topic) => inChannel(world, topic, ({ deferred }) => deferred),
+  },
+  'jobs with children': {
+    topic: 'family',
+    needs: 'dedupe_by=id track_ids=yes keep_results=yes',
+    async stage(world, topic) {
+      const add = { op: 'add', topic, id: 'doc', body: MESSAGE, children: [{ body: MESSAGE }] }
+      const body = JSON.stringify({ calls: [{ ...add, each_node: true }] })
+      const { replies } = await world.http<CallsResponse>(world.first, 'POST', '/calls', body)
+      assert.equal(replies[0]!.outcome, 'done', JSON.stringify(replies))
+    },
+    // The child waits, and so its parent is still deferred.
+    probe: (world, topic) => inChannel(world, topic, ({ depth, deferred }) => depth * deferred),
   },
   'running messages': {
     topic: 'running',
@@ -135,6 +148,23 @@ export const STATES = {
     probe: async (world) =>
       exactlyOne((await world.json<{ schedules: Schedule[] }>('schedule list'))!.schedules.length),
   },
+  "a queue's schedules": {
+    topic: 'recurring',
+    needs: 'dedupe_by=id track_ids=yes',
+    async stage(world, topic) {
+      const call = { op: 'schedule', topic, id: 'a', definition: { every: '24h', body: '1' } }
+      assert.equal((await askNode(world, world.first, call)).result, 'added')
+    },
+    async probe(world, topic) {
+      let count = 0
+      for (const node of world.mode === 'without NATS' ? world.running : [world.running[0]!]) {
+        const reply = await askNode(world, node, { op: 'list_schedules', topic })
+        assert.ok(reply.schedule_page ?? reply.code === 'TOPIC_NOT_FOUND', JSON.stringify(reply))
+        count += reply.schedule_page?.schedules.length ?? 0
+      }
+      return exactlyOne(count)
+    },
+  },
   'topic settings': {
     topic: 'limited',
     command: 'topic set % max_depth=77',
@@ -183,6 +213,12 @@ export async function prepare(world: World, state: State): Promise<void> {
   await world.must(settings === '' ? `topic create ${topic}` : `topic set ${topic} ${settings}`)
   if (state !== STATES.channels) await world.must(`channel create ${topic} c`)
   await state.stage?.(world, topic)
+}
+
+async function askNode(world: World, node: Node, call: object) {
+  const body = JSON.stringify({ calls: [{ ...call, each_node: true }] })
+  type Reply = JobAnswer & { readonly code?: string }
+  return (await world.http<{ replies: Reply[] }>(node, 'POST', '/calls', body)).replies[0]!
 }
 
 function publish(world: World, topic: string): Promise<unknown> {

@@ -28,7 +28,8 @@ function rowsOf(mode: Mode): string[][] {
 for (const mode of MODES) {
   void test(`${mode}: every state has a cell for every operation, and the reference shows it`, () => {
     const section = readFileSync(PAGE, 'utf8')
-      .split(/^## /m)
+      .split('## What each operation keeps')[1]!
+      .split(/^#+ /m)
       .find((text) => text.toLowerCase().startsWith(mode.toLowerCase()))
     const shown = (section ?? '')
       .split('\n')

@@ -34,6 +34,8 @@ const PAIRS: readonly (readonly [call: object, route: string, body?: string])[] 
     'POST /message/replace?topic=$topic&publish_id=held',
     '{"body":"x"}',
   ],
+  [{ op: 'add', id: 'held', body: 'x' }, 'POST /pub?topic=$topic&id=held', 'x'],
+  [{ op: 'children', id: 'nobody' }, `GET /channel/messages?${MINE}&job_name=nobody`],
   [{ op: 'counts' }, `GET /channel/counts?${MINE}`],
   [{ op: 'list', state: 'dead', headers: true }, `GET /channel/messages?${MINE}&state=dead`],
 ]

@@ -49,7 +49,7 @@ const operating = (body: object, query = ''): Row[] => [{ role: 'operator', body
 const PAGES = '/ /topics /topics/:topic /topics/:topic/:channel /nodes /nodes/:node /schedules'
 
 /** Every route needs an entry. */
-const ROWS: Readonly<Record<string, readonly Row[]>> = {
+const DECLARED: Readonly<Record<string, readonly Row[]>> = {
   ...Object.fromEntries(
     `${PAGES} /queues /topics/:topic/:channel/job /counter /lookup /audit /login`
       .split(' ')
@@ -76,6 +76,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   'GET /api/summary/topics/:topic': viewing(),
   'GET /api/summary/nodes': viewing(),
   'GET /api/summary/queues': viewing(),
+  'GET /api/summary/absent': viewing(),
   'GET /api/counts': viewing(MINE),
   'GET /api/history': viewing(),
   'GET /api/events': viewing(),
@@ -94,6 +95,9 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   'GET /api/message': reading(`${TOPIC}&publish_id=dead&body=true`, DEAD_LETTER),
   'GET /api/job': reading(`${MINE}&id=dead`, DEAD_LETTER),
   'GET /api/dead': reading(MINE, DEAD_LETTER),
+  'GET /api/dead/groups': reading(MINE, ['error']),
+  'GET /api/children': reading(`${MINE}&id=$id`, []),
+  'GET /api/queue-schedules': reading(TOPIC, []),
   'GET /api/keys': reading(MINE, ['key']),
   'GET /api/schedules/:name': reading('', ['schedule']),
   'GET /api/tail': reading(TOPIC, []),
@@ -125,6 +129,15 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
 
 /** The routes that change nothing in the cluster, although they are not a GET. */
 const SESSION_ROUTES = new Set(['POST /api/login', 'POST /api/logout'])
+
+/** Each change to the cluster has a preview, which admits the same roles. */
+const PREVIEWS = Object.entries(DECLARED)
+  .filter(([route]) => /^(?!GET)\w+ \/api\//.test(route) && !SESSION_ROUTES.has(route))
+  .map(([route, rows]) => {
+    const previews = rows.map((row): Row => ({ ...row, status: 200 }))
+    return [route.replace('/api/', '/api/preview/'), previews] as const
+  })
+const ROWS = { ...DECLARED, ...Object.fromEntries(PREVIEWS) }
 
 class Site {
   readonly #admin: Nsqadmin
@@ -211,7 +224,7 @@ test('every route of nsqadmin admits the right roles, and shows each only what i
   const sessions = new Map<Role, Record<string, string>>()
   for (const role of ROLES) sessions.set(role, await site.logIn(role))
   for (const [route, rows] of Object.entries(ROWS)) {
-    const isChange = !route.startsWith('GET') && !SESSION_ROUTES.has(route)
+    const isChange = !/^GET|\/preview\//.test(route) && !SESSION_ROUTES.has(route)
     for (const row of rows) {
       await t.test(route, async () => {
         for (const role of ROLES) {

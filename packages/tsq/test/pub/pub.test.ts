@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 
 import { Nsqd } from '@tsq/nsqd'
-import { TempFolder } from '@tsq/testing'
+import { LINUX_ONLY, TempFolder } from '@tsq/testing'
 
 import { startNsqd, tsq, tsqWith } from '../support/tsq.ts'
 
@@ -81,4 +81,36 @@ test('tsq pub reads files and standard input with --file, and warns about a body
     messages.map((message) => atob(message.body_base64)),
     ['a\nb\n', '\0\xff', '-'],
   )
+})
+
+test('tsq pub refuses a file that is marked as UTF-16, unless it is told to send bytes', async (t) => {
+  const nsqd = await startNsqd(t)
+  using folder = new TempFolder('pub')
+  const bytes = Buffer.from('\ufeff{"type":"paid"}', 'utf16le')
+  writeFileSync(folder.at('order.json'), bytes)
+  const args = [
+    'pub',
+    't',
+    `--nsqd-tcp-address=${nsqd.tcpAddress}`,
+    `--file=${folder.at('order.json')}`,
+  ]
+  const { code, err } = await tsq(...args)
+  assert.equal(code, 1)
+  assert.match(
+    err,
+    /order.json: it is UTF-16.*save it as UTF-8, or add --binary.*nothing was published/,
+  )
+  assert.equal((await tsq(...args, '--binary')).code, 0)
+  const response = await fetch(`http://${nsqd.httpAddress}/peek?topic=t`)
+  const { messages } = (await response.json()) as { messages: { body_base64: string }[] }
+  assert.deepEqual(
+    messages.map((one) => one.body_base64),
+    [bytes.toString('base64')],
+  )
+})
+
+test('tsq pub stops reading a file at 256 MiB', { skip: LINUX_ONLY }, async (t) => {
+  const { tcpAddress } = await startNsqd(t)
+  const { err } = await tsq('pub', 't', `--nsqd-tcp-address=${tcpAddress}`, '--file=/dev/zero')
+  assert.match(err, /larger than 256 MiB; nothing was published/)
 })

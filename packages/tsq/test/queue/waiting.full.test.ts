@@ -28,7 +28,9 @@ test('10,000 waits take one connection, and nobody polls', async (t) => {
   const { signal } = new AbortController()
   const results = Promise.all(numbers.map((id) => caller.result(`${id}`, { signal })))
   await until('nsqd has them', () => nsqd.watchers.watchCount === numbers.length)
-  assert.deepEqual(proxy.requests.slice(requests), Array<string>(10).fill('/watch'))
+  // Ten requests bring the watches, and the next one waits.
+  await until('it waits', () => proxy.requests.length > requests + 10)
+  assert.deepEqual(proxy.requests.slice(requests), Array<string>(11).fill('/watch'))
   worker.work(({ data }) => data, { concurrency: 500 })
   assert.deepEqual(await results, numbers)
   assert.ok(proxy.connections - connections <= 1)
@@ -41,8 +43,17 @@ test('a wait that its caller has ended leaves nothing in nsqd', async (t) => {
   await queue.add(1, { id: 'a' })
   for await (const { state } of queue.watch('a')) if (state === 'waiting') break
   await until('the watch has ended', () => nsqd.watchers.watchCount === 0)
+})
+
+test('a queue that closes during a waiting request leaves nothing in nsqd', async (t) => {
+  const nsqd = await startNsqd(t)
+  await using queue = new Queue('mail', { connection: nsqd.httpAddress, keepResults: true })
+  await queue.add(1, { id: 'a' })
+  const { mock } = t.mock.method(nsqd.watchers, 'serve')
   const closed = assert.rejects(queue.result('a'), { code: 'ERR_CLOSED' })
-  await until('the wait has begun', () => nsqd.watchers.watchCount === 1)
+  // The first request returns the job's state at once. Between requests, a watcher ends only with its timeout.
+  await until('the second request waits', () => mock.callCount() === 2)
+  assert.equal(nsqd.watchers.watchCount, 1)
   await Promise.all([queue.close(), closed])
   await until('the wait has ended', () => nsqd.watchers.watchCount === 0)
 })
@@ -63,6 +74,26 @@ test('a result whose response is lost arrives all the same', async (t) => {
   mayEnd.open()
   assert.deepEqual([await result, proxy.losses], ['second', 0])
 })
+
+for (const losses of [1, 3]) {
+  test(`a wait stays with its job after ${losses} lost responses`, async (t) => {
+    const nsqd = await startNsqd(t)
+    const proxy = await watch(t, nsqd)
+    await using caller = new Queue('mail', { connection: proxy.connection, keepResults: true })
+    await using other = new Queue('mail', { connection: nsqd.httpAddress })
+    const mayEnd = gate()
+    other.work(({ data }) => mayEnd.opened.then(() => data))
+    await caller.add(1, { id: 'a' })
+    await until('it runs', async () => (await other.find('a'))!.state === 'running')
+    const result = caller.result('a')
+    await until('it waits', () => proxy.requests.filter((one) => one === '/watch').length === 2)
+    await other.cancel('a', { running: true })
+    await other.add(2, { id: 'a' })
+    proxy.losses = losses
+    mayEnd.open()
+    assert.deepEqual([await result, proxy.losses], [1, 0])
+  })
+}
 
 test('a wait, a progress and a stop outlast a restart, and a wait ends if nsqd stays away', async (t) => {
   const addresses = {

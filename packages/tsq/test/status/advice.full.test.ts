@@ -204,6 +204,8 @@ testAdvice('ORDER_BOTTLENECK.batching', async (follow, t) => {
     t,
     'order_by=json:/k',
   )
+  // A limit on waiting must not hide the diagnosis.
+  await run('topic set t alert_after=10m')
   consumer.leave()
   using client = await Client.open(nsqd.tcpAddress)
   client.command('IDENTIFY', '{"user_agent":"nsq_to_file/1.3.0 go-nsq/1.1.0","msg_timeout":900000}')

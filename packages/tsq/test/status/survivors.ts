@@ -89,7 +89,8 @@ export class Site {
     const { cluster } = this
     // Simulated nodes test no links, and the simulated NATS is never behind.
     const links = { servers: [], routes: [], nodes: [], replicas: [] }
-    const diagnosis = { age_ms: 0, ...links, catch_up: { behind: [] } }
+    const members = { count: 3, absent: [], from_leader: true }
+    const diagnosis = { age_ms: 0, ...links, members, catch_up: { behind: [] } }
     const reports = cluster.listening.map(({ name, nodeId, broker, flow, replication }) => {
       const free = Math.min(cluster.diskOf(nodeId).freeBytes, VOLUME_BYTES)
       const stats = statsOf({

@@ -28,7 +28,7 @@ function node(
     state: 'open',
     available_replicas: 3,
     nats: { servers: SERVERS, streams_age_ms: 1 },
-    diagnosis: { catch_up: { behind: [] } },
+    diagnosis: { catch_up: { behind: [] }, members: { count: 3, absent: [], from_leader: true } },
     peers: ['a', 'b', 'c'].map((home) => ({ home, address: `${home}:4151` })),
     ...changes,
   }
@@ -92,6 +92,12 @@ const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegEx
   ['everything works', onOne({}), /: yes$/, /^healthy$/],
   ['one node has not tested NATS', onOne({ diagnosis: {} }), /: yes$/, /^healthy$/],
   ['no node has tested NATS', onAll({ diagnosis: {} }), /: no \(no node has tested/, /^healthy$/],
+  [
+    "no node can report NATS's members",
+    onAll({ diagnosis: { catch_up: { behind: [] } } }),
+    /: no \(no node can report NATS's members/,
+    /^healthy$/,
+  ],
   ['there is one node', { nodes: [node('a')] }, /: no \(only one nsqd/, /^healthy$/],
   [
     'a server is copying',

@@ -102,9 +102,38 @@ test('on a terminal a destructive verb asks first', { skip }, async (t) => {
     const command = `'${process.execPath}' '${TSQ}' channel empty orders billing ${flag}`
     const child = spawn('script', ['-qec', command, '/dev/null'], { timeout: 60_000 })
     const [question] = await once(child.stdout, 'data')
-    assert.match(String(question), /discard 6 unfinished messages on .*\[y\/N\]/)
+    assert.match(
+      String(question),
+      /Discards 6 messages \(6 waiting, 0 deferred, 0 in flight\) .* Continue on .*\[y\/N\]/,
+    )
     child.stdin.write(response)
     assert.equal((await once(child, 'exit'))[0], code)
     assert.deepEqual(backlog(), [left, left, left])
   }
 })
+
+test(
+  'on a terminal a seek asks only before it skips, and says what it did',
+  { skip },
+  async (t) => {
+    const { flag, backlog } = await start(t)
+    const seek = async (position: string, response: string): Promise<string> => {
+      const command = `'${process.execPath}' '${TSQ}' channel seek orders billing ${position} ${flag}`
+      const child = spawn('script', ['-qec', command, '/dev/null'], { timeout: 60_000 })
+      let shown = ''
+      child.stdout.on('data', (text) => {
+        shown += text
+        if (String(text).includes('[y/N]')) child.stdin.write(response)
+      })
+      await once(child, 'close')
+      return shown
+    }
+    const harmless = await seek('beginning', '\n')
+    assert.match(harmless, /Moved channel orders\/billing, with 6 messages to deliver\./)
+    assert.doesNotMatch(harmless, /y\/N/)
+    assert.match(await seek('end', '\n'), /Skips 6 unread messages\. Continue on/)
+    assert.deepEqual(backlog(), [2, 2, 2])
+    assert.match(await seek('end', 'y\n'), /Skipped 6 unread messages\./)
+    assert.deepEqual(backlog(), [0, 0, 0])
+  },
+)

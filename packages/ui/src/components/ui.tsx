@@ -15,10 +15,24 @@ interface ButtonProps extends ButtonHTMLAttributes<HTMLButtonElement> {
   readonly kind?: ButtonKind
 }
 
-export function Button({ kind = 'plain', className, type = 'button', ...rest }: ButtonProps) {
+/** A primary button ignores the second click of a double click, which would repeat a request that has ended meanwhile. */
+export function Button({
+  kind = 'plain',
+  className,
+  type = 'button',
+  onClick,
+  ...rest
+}: ButtonProps) {
   const kindClass = kind === 'plain' ? undefined : styles[kind]
   return (
-    <button type={type} className={classes(styles['button'], kindClass, className)} {...rest} />
+    <button
+      type={type}
+      className={classes(styles['button'], kindClass, className)}
+      onClick={(event) =>
+        event.detail > 1 && kind === 'primary' ? event.preventDefault() : onClick?.(event)
+      }
+      {...rest}
+    />
   )
 }
 

@@ -3,12 +3,10 @@
 import inspect
 import sys
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from .._runtime import warn_once
 from .foreign import advice_for_assignment
-
-C = TypeVar("C", bound=type)
 
 _CLASS_ATTRIBUTES = {
     "attempts": ("attempts", "max_attempts", "max_retries", "retries"),
@@ -18,7 +16,7 @@ _CLASS_ATTRIBUTES = {
 }
 
 
-def watch_assignments(cls: C) -> C:
+def watch_assignments[C: type](cls: C) -> C:
     """The assignment still takes place, since a program may keep its own values on an object."""
 
     def assign(self: object, name: str, value: object) -> None:

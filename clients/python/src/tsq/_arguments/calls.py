@@ -4,15 +4,13 @@ import inspect
 from collections.abc import Callable, Mapping
 from datetime import date, timedelta
 from functools import wraps
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from .foreign import advice_for_attribute, advice_for_option
 from .values import describe
 
-C = TypeVar("C", bound=type)
 
-
-def explained(attributes: Mapping[str, str] | None = None) -> Callable[[C], C]:
+def explained[C: type](attributes: Mapping[str, str] | None = None) -> Callable[[C], C]:
     """Make a class explain the mistakes in calls of its constructor and its public methods.
 
     Python still binds the arguments, so a correct call is not inspected. `attributes` has advice

@@ -20,6 +20,7 @@ def _by_name(advice: Mapping[str, str]) -> dict[str, str]:
 
 
 _JOB = "Queue.add() or NewJob()"
+_SENDING = "Queue.add() or Client.publish()"
 _CONNECTION = "Queue() or Client()"
 _WORKER = "Queue.work() or Client.consume()"
 
@@ -60,7 +61,7 @@ _OPTIONS = [
         "Queue.add(), NewJob() or Schedule(), or in a queue's settings",
     ),
     _Option("timeout", "timeout_ms socket_timeout connect_timeout", "in seconds", _CONNECTION),
-    _Option("topic", "exchange queue queue_name routing_key subject", "its name", "Client's calls"),
+    _Option("topic", "exchange queue queue_name subject", "its name", "Client's calls"),
     _Option("channel", "queue group group_id consumer_group", "its name", "Queue()"),
     _Option(
         "name",
@@ -79,8 +80,11 @@ _OPTIONS = [
     _Option("headers", "meta metadata properties attributes", "a dict of strings", _JOB),
     _Option("priority", "at_front lifo urgent", "an integer, of which the lowest runs first", _JOB),
     _Option("replace", "overwrite upsert debounce replace_existing", 'True or "after"', _JOB),
+    _Option("children", "subtasks", "a list of NewJob, for which the job waits", _JOB),
     _Option("reuse_id", "reuse reusable_id", "True, together with an id", _JOB),
-    _Option("transaction", "tx session conn connection db using", "a database connection", _JOB),
+    _Option(
+        "transaction", "tx session conn connection db using", "a database connection", _SENDING
+    ),
     _Option(
         "url",
         "connection conn broker broker_url host hosts port address addresses urls nodes redis"
@@ -126,6 +130,7 @@ _OPTIONS = [
         'such as {"nightly": Schedule(data, cron="0 2 * * *")}',
         "Queue()",
     ),
+    _Option("prefix", "startswith match", 'such as "digest:"', "Queue.list_schedules()"),
     _Option("cron", "pattern crontab schedule hour minute", 'such as "0 2 * * *"', "Schedule()"),
     _Option("every", "interval run_every period seconds minutes", "a timedelta", "Schedule()"),
     _Option("zone", "tz timezone time_zone tzinfo", 'such as "Europe/Berlin"', "Schedule()"),
@@ -156,6 +161,12 @@ _OPTIONS = [
         "how long a stopping worker waits for its jobs, in seconds",
         _WORKER,
     ),
+    _Option(
+        "start_from",
+        "from from_ since offset start_at from_beginning auto_offset_reset",
+        'where a new channel begins, such as "beginning" or "2h"',
+        "Client.consume()",
+    ),
     _Option("signals", "handle_signals install_signal_handlers", "True or False", _WORKER),
     _Option("enqueue_timeout", "", "in seconds", "Queue.add() or Client.publish()"),
     _Option("stop", "stop_event signal until", "a threading.Event or asyncio.Event", _WORKER),
@@ -170,6 +181,7 @@ _OPTIONS = [
 _RESULTS = "give Queue() keep_results=True, return the value, and wait for it with result(id)"
 _PROGRESS = "write job.update_progress(value)"
 _NO_CHAINS = "tsq has no chains, so add the next job in the handler"
+_CHILDREN = "write add(data, children=[NewJob(data), …]), which runs when its children have ended"
 _FAILING = "raise an exception to retry a job, or Reject to make it a dead letter"
 _DECLARING = "declare(topic, channel) creates both, and each channel gets a copy of every message"
 
@@ -192,14 +204,18 @@ _OTHER_OPTIONS = _by_name(
         "keep_finished remove_on_complete result_ttl": _setting("keep_finished", '"7d"'),
         "keep_dead_for remove_on_fail failure_ttl": _setting("keep_dead_for", '"7d"'),
         "terminate force": "to stop a job that has started, write cancel(id, running=True)",
-        "depends_on link link_error parent chain": _NO_CHAINS,
+        "link link_error chain": _NO_CHAINS,
+        "depends_on parent chord": _CHILDREN,
         "queue queue_name": "a job goes to the Queue on which add() is called",
-        "exchange routing_key exchange_type": "a message goes to a topic, and to all its channels",
+        "exchange exchange_type": "a message goes to a topic, and to all its channels",
+        "routing_key": "put it in the body or a header, where a channel's filter can select by it",
         "auto_ack no_ack acks_late ack": "a job is acknowledged when its handler returns",
         "autoretry_for retry_on throws retry_when requeue": _FAILING,
         "durable persistent delivery_mode": "every message is stored on disk; for more, "
         + _setting("durability", '"synced"'),
         "durability": _setting("durability", '"synced"'),
+        "batch batch_size max_records": "give consume() the handler Batch(function, size=100)",
+        "schema model": "call message.parse(Model) in the handler",
         "burst": "a worker runs until a signal comes, or until the event in stop= is set",
         "options opts job_options default_job_options": "give each option as a keyword argument",
     }
@@ -218,11 +234,15 @@ QUEUE_ATTRIBUTES = _by_name(
         "process run start consume worker listen subscribe get pop dequeue": "write work(handler)",
         "fetch_job get_job job_status status get_job_state": "write find(id)",
         "remove revoke delete abort cancel_job": "write cancel(id)",
-        "schedule cron periodic_task repeat upsert_job_scheduler": "give Queue()"
+        "upsert_job_scheduler add_schedule": "write schedule(id, Schedule(data, cron=…))",
+        "remove_job_scheduler remove_schedule": "write unschedule(id)",
+        "get_job_scheduler get_schedule": "write find_schedule(id)",
+        "get_job_schedulers get_schedules": "write list_schedules()",
+        "cron periodic_task repeat": "give Queue()"
         ' schedules={"nightly": Schedule(data, cron="0 2 * * *")}, or add() a delay=',
         "conf config configure options settings update_settings": "give options and settings="
         " to Queue()",
-        "schedules beat_schedule add_periodic_task add_schedule remove_schedule": "give Queue() all"
+        "schedules beat_schedule add_periodic_task": "give Queue() all"
         " its schedules=, and those that are missing there are deleted",
         "join wait": "work() blocks until its worker stops, and result(id) waits for a job",
         "get_result wait_until_finished AsyncResult async_result": "write result(id)",
@@ -247,6 +267,8 @@ CLIENT_ATTRIBUTES = _by_name(
         " consume(topic, channel, handler)",
         "queue_declare exchange_declare queue_bind create_topic create_channel": _DECLARING,
         "channel connect flush": "a client connects by itself, and publish() waits for nsqd",
+        "publish_many publish_batch send_batch mpub": "write publish_bulk(topic, messages)",
+        "consume_batch run_batch": "write consume(topic, channel, Batch(handler))",
         "basic_qos": "give consume() a concurrency=",
         "basic_ack": "a message is acknowledged when its handler returns",
         "add enqueue queue delay apply_async": 'jobs belong to a queue: Queue("mail").add(data)',
@@ -262,6 +284,7 @@ _DELIVERY = {
     "touch extend extend_lock heartbeat": "the worker renews its lease by itself",
     "attempts_made retries job_try tries redelivered": "use attempts, which counts from 1",
     "job_id task_id message_id delivery_tag": "use id",
+    "children get_children_values": "write queue.children_of(job.id), in a queue's handler",
     "progress set_progress update_state": _PROGRESS + ", in a queue's handler",
     "result": _RESULTS,
     "meta properties": "use headers",
@@ -287,6 +310,7 @@ _ASSIGNED = _by_name(
         " stop=, and set that",
         "paused": "call the queue's pause() or resume()",
         "jobs": "write add_bulk([NewJob(data), …])",
+        "messages": "write publish_bulk(topic, messages)",
         "state where limit after": "it is an option of Queue.list()",
         "settings": "give settings= to Queue() or Client.declare()",
     }
@@ -307,7 +331,7 @@ MODULE_ATTRIBUTES = _by_name(
         "Celery Huey task shared_task actor job": "write Queue(name), then add(data) and"
         " work(handler); Django's tasks use tsq.django",
         "Producer Publisher Writer publish": "write Client(url).publish(topic, body)",
-        "Consumer Subscriber Reader": "write Client(url).consume(topic, channel, handler)",
+        "Subscriber Reader": "write Client(url).consume(topic, channel, handler)",
         "EventBus Bus": "write Client(url), then publish(topic, body) and"
         " consume(topic, channel, handler)",
         "Connection BlockingConnection connect create_pool": "Queue and Client take a url=",
@@ -315,7 +339,8 @@ MODULE_ATTRIBUTES = _by_name(
         "UnrecoverableError": "raise Reject(reason)",
         "RateLimitError": "raise HoldQueue(seconds)",
         "crontab cron": 'write Schedule(data, cron="0 2 * * *")',
-        "chain group chord FlowProducer": _NO_CHAINS,
+        "chain": _NO_CHAINS,
+        "group chord FlowProducer": _CHILDREN,
         "FakeServer": "import it from tsq.testing",
         "Admin": _UI,
     }

@@ -3,13 +3,11 @@
 import re
 from datetime import timedelta
 from functools import wraps
-from typing import Any, TypeVar
+from typing import Any
 
 from .._runtime import caller, warn_once
 from .durations import MAX_DELAY, format_duration, parse_duration, seconds_of
 from .values import check_unicode, describe, integer_of
-
-C = TypeVar("C", bound=type)
 
 MAX_ATTEMPTS = 65_535
 _MAX_PRIORITY = 2**21
@@ -28,7 +26,7 @@ def attempts_of(attempts: object) -> int:
     return integer_of(attempts, "attempts", 1, MAX_ATTEMPTS, advice)
 
 
-def warns_if_attempts_is_none(cls: C) -> C:
+def warns_if_attempts_is_none[C: type](cls: C) -> C:
     """In Celery, None means no limit. Only a wrapper can tell it from an omitted argument."""
     initialize = vars(cls)["__init__"]
 

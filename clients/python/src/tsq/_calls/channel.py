@@ -1,7 +1,6 @@
 """A channel of a topic, as a worker and a declaration see it."""
 
 import re
-from typing import TypeVar
 
 from .._arguments.foreign import advice_for_setting
 from .._errors import RefusedError
@@ -10,8 +9,6 @@ from .._http.transport import Attempt, Transport
 from .._http.waiting import Waiter
 from .._models import Json
 from .._runtime import log, printable
-
-T = TypeVar("T")
 
 
 class Channel:
@@ -25,7 +22,7 @@ class Channel:
         self.confirms_at_once = False
         """Whether the last declaration has shown that a response waits for no disk or replica."""
 
-    async def call(self, waiter: Waiter, send: Attempt[T], only: Node | None = None) -> T:
+    async def call[T](self, waiter: Waiter, send: Attempt[T], only: Node | None = None) -> T:
         return await self.transport.call(waiter, send, only)
 
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:

@@ -19,7 +19,7 @@ _SEARCHED_VALUES = 50
 def check_encoder(encoder: Encoder | None) -> None:
     try:
         is_valid = isinstance(encode_json(None, encoder), str)
-    except (TypeError, AttributeError):
+    except TypeError, AttributeError:
         is_valid = False
     if not is_valid:
         rule = "encoder must be a subclass of json.JSONEncoder, not an instance or a function"

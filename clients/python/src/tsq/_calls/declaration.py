@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone, tzinfo
+from datetime import UTC, datetime, timedelta, tzinfo
 
 from .._arguments.assignments import check_fields
 from .._arguments.durations import (
@@ -63,7 +63,7 @@ def _format_setting(name: str, value: Setting) -> object:
         return value
     if isinstance(value, datetime):
         seconds_until(value, name)  # Refuses a time without a zone.
-        return value.astimezone(timezone.utc).isoformat("T", "milliseconds").replace("+00:00", "Z")
+        return value.astimezone(UTC).isoformat("T", "milliseconds").replace("+00:00", "Z")
     if not isinstance(value, timedelta | int | float):
         forms = "a string, a number or a timedelta"
         raise TypeError(f"{name} in settings must be {forms}, not {describe(value)}")
@@ -88,18 +88,24 @@ def format_schedules(
         if not isinstance(one, Schedule):
             problem = f"schedule {name!r} must be a tsq.Schedule, not {describe(one)}"
             raise TypeError(f"{problem}; write schedules={example}")
-        check_fields(one)
-        if (one.cron is None) == (one.every is None):
-            raise ValueError(f"schedule {name!r} needs either cron or every, as in {example}")
-        try:
-            if one.retry is False:
-                one = replace(one, attempts=attempts_meant_by(one.retry, one.attempts))
-            check_retry_intent(one.retry, one.attempts or runs_once or None)
-            definitions[f"{topic}.{name}"] = _definition(one, encoder)
-        except (TypeError, ValueError) as error:
-            error.args = (f"schedule {name!r}: {error}",)
-            raise
+        definitions[f"{topic}.{name}"] = format_schedule(name, one, encoder, runs_once, example)
     return definitions
+
+
+def format_schedule(
+    name: str, one: Schedule, encoder: Encoder | None, runs_once: bool, example: str
+) -> Json:
+    check_fields(one)
+    if (one.cron is None) == (one.every is None):
+        raise ValueError(f"schedule {name!r} needs either cron or every, as in {example}")
+    try:
+        if one.retry is False:
+            one = replace(one, attempts=attempts_meant_by(one.retry, one.attempts))
+        check_retry_intent(one.retry, one.attempts or runs_once or None)
+        return _definition(one, encoder)
+    except (TypeError, ValueError) as error:
+        error.args = (f"schedule {name!r}: {error}",)
+        raise
 
 
 def _definition(schedule: Schedule, encoder: Encoder | None) -> Json:

@@ -35,11 +35,11 @@ class EachNode:
             return _add_up([await self._ask(call, node) for node in self._nodes])
         if call["op"] == "list":
             return await self._list(call)
-        if call["op"] not in ("retry", "rerun", "replace"):
+        if call["op"] not in ("retry", "rerun", "replace", "add"):
             return (await self._search(call))[0]
         target = {name: call[name] for name in ("topic", "channel", "id", "each_node")}
         found, node = await self._search(target | {"op": "find"})
-        if call["op"] == "replace":
+        if call["op"] in ("replace", "add"):
             return await self._ask(call, node if "job" in found else self._nodes[0])
         if "job" not in found or _rank(found) >= _PENDING:
             return found
@@ -61,7 +61,7 @@ class EachNode:
                     is_decided = _rank(answers[-1][0]) >= _PENDING
                 except UnavailableError as error:
                     failure = error  # It does not matter if another node has the job pending.
-            elif call["op"] != "find":
+            elif call["op"] not in ("find", "children"):
                 # An add that was repeated at another node is stored on both. The job has been
                 # found, so each further node gets one attempt, whose failure is only logged.
                 self._waiter.timeout = self._timeout
@@ -108,7 +108,7 @@ def _precedence(reply: Json) -> tuple[int, float, bool, bool]:
 def _add_up(replies: list[Json]) -> Json:
     parts = [reply["counts"] for reply in replies]
     counts: Json = {"paused": any(part["paused"] for part in parts)}
-    for state in "waiting", "delayed", "running", "dead", "finished":
+    for state in "waiting", "delayed", "waiting_for_children", "running", "dead", "finished":
         if numbers := [part[state] for part in parts if state in part]:
             counts[state] = sum(numbers)
     times = [reply["records_since"] for reply in replies if "records_since" in reply]

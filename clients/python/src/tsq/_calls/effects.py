@@ -1,6 +1,7 @@
 """Finds an option that nsqd stores with a message, but acts on only with some setting."""
 
 import json
+import re
 from contextlib import suppress
 
 from .._errors import TsqError
@@ -40,9 +41,11 @@ def warn_of_missing_key(topic: str, settings: Json, job: Outgoing) -> None:
         if source == "key" and _has_key_at("key", job.body):
             advice = f'write add(data, key=…), or {name}="json:/key"'
             warn_once(f'{topic}: {name}="key" reads the argument key, and not the data; {advice}')
-        if source.startswith("json:/") and not _has_key_at(source.removeprefix("json:/"), job.body):
+        for field in re.split(",(?=json:|header:)", source):
+            if not field.startswith("json:/") or _has_key_at(field[len("json:/") :], job.body):
+                continue
             warn_once(
-                f"{topic}: a job's data has no string or number at {printable(source)}, so {name}"
+                f"{topic}: a job's data has no string or number at {printable(field)}, so {name}"
                 " does not apply to that job; the path starts at the data, as in json:/customer/id"
                 ' for {"customer": {"id": 7}}'
             )

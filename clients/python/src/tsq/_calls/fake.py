@@ -11,7 +11,7 @@ from typing import Any, Protocol
 
 from .._found import FoundJob
 from .._http.waiting import Waiter
-from .._models import Added, Json
+from .._models import Added, AddStatus, Json
 from .following import Updates
 from .hold import Hold
 from .outgoing import Outgoing
@@ -22,7 +22,7 @@ class Topic(Protocol):
 
     def configure(self, settings: Json) -> None: ...
 
-    def publish(self, message: Outgoing) -> None: ...
+    def publish(self, message: Outgoing) -> AddStatus: ...
 
     async def check_key_in_transaction(self, waiter: Waiter) -> None: ...
 
@@ -49,6 +49,8 @@ class Server(Protocol):
     """What queues and clients need from a `FakeServer`."""
 
     def _topic(self, name: str) -> Topic: ...
+
+    def _declare(self, topic: str, channel: str, settings: Json) -> None: ...
 
 
 servers: list[Server | None] = []

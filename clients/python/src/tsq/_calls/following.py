@@ -11,12 +11,11 @@ from .._found import FoundJob, read_found
 from .._http.node import Node
 from .._http.waiting import Waiter
 from .._http.watcher import PATH, Watch, Watcher
-from .._models import Json
+from .._models import PENDING, Json
 from .._runtime import printable
 from .queue_channel import UNDECLARED, QueueChannel
 
-PENDING = ("waiting", "delayed", "running")
-_SHOWN = ("state", "attempts", "progress_json", "stopping", "due")
+_SHOWN = ("state", "attempts", "progress_json", "stopping", "due", "children")
 
 
 class Updates(Protocol):
@@ -31,7 +30,7 @@ class Updates(Protocol):
 class Source(Protocol):
     """What `NodeUpdates` needs from `Jobs`."""
 
-    async def locate(self, waiter: Waiter, id: str) -> tuple[Node, bool]: ...
+    async def locate(self, waiter: Waiter, find: Json) -> tuple[Node, bool]: ...
 
     async def answer(self, waiter: Waiter, call: Json) -> Json: ...
 
@@ -98,7 +97,8 @@ class NodeUpdates:
     ) -> None:
         self._source = source
         self._transport = channel.transport
-        self._fields = channel.names | fields
+        self._fields = channel.names | fields | {"identify": True}
+        self._find: Json = {"op": "find", "id": fields["id"]}
         self._is_in_outbox = is_in_outbox
         self._has_read_outbox = False
         self._pauses = self._transport.pauses()
@@ -134,7 +134,7 @@ class NodeUpdates:
                 return {"outcome": "changed", "job": {"id": id, "state": "outbox", "attempts": 0}}
             self._is_in_outbox = None
         if self._current is None:
-            node, is_alone = await self._source.locate(self._limited(waiter, deadline), id)
+            node, is_alone = await self._source.locate(self._limited(waiter, deadline), self._find)
             watcher = self._source.watcher_at(node, waiter)
             self._current = node, watcher, watcher.begin(self._fields | {"each_node": is_alone})
         node, watcher, watch = self._current
@@ -142,6 +142,9 @@ class NodeUpdates:
         if update is None or (isinstance(update, dict) and "code" not in update):
             return update
         self._current = None
+        if message_id := watch.fields.get("message_id"):  # Its id may have passed to a later job.
+            self._fields["message_id"] = message_id
+            self._find = {"op": "find", "message_id": message_id}
         await self._recover(_error_of(update, node), waiter, deadline)
         return None
 
@@ -156,8 +159,7 @@ class NodeUpdates:
         await self._pause(waiter, deadline)
         if time.monotonic() < deadline:
             # This call waits for a failover, and declares a deleted queue again.
-            call = {"op": "find", "id": self._fields["id"]}
-            found = await self._source.answer(self._limited(waiter, deadline), call)
+            found = await self._source.answer(self._limited(waiter, deadline), self._find)
             if found["result"] in PENDING:
                 self._failing_since = math.inf
 

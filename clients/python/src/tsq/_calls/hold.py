@@ -2,7 +2,7 @@
 
 import time
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from .._arguments.durations import format_duration, hold_seconds_of
 from .._errors import RefusedError, TsqError
@@ -20,15 +20,15 @@ class Hold:
     """Whether `until` comes from this machine's clock, so that nsqd should correct it."""
 
     @staticmethod
-    def of(delay: object) -> "Hold":
+    def of(delay: object) -> Hold:
         seconds = hold_seconds_of(delay)
         if isinstance(delay, datetime):
-            return Hold(seconds, delay.astimezone(timezone.utc), is_duration=False)
+            return Hold(seconds, delay.astimezone(UTC), is_duration=False)
         return Hold.lasting(seconds)
 
     @staticmethod
-    def lasting(seconds: float) -> "Hold":
-        until = datetime.now(timezone.utc) + timedelta(seconds=seconds)
+    def lasting(seconds: float) -> Hold:
+        until = datetime.now(UTC) + timedelta(seconds=seconds)
         return Hold(seconds, until, is_duration=True)
 
 
@@ -60,5 +60,4 @@ async def set_hold(channel: Channel, waiter: Waiter, hold: Hold | None) -> None:
 def _is_ahead(until: str) -> bool:
     if until == "off":
         return False
-    # Python 3.10 does not read the Z.
-    return datetime.fromisoformat(until.replace("Z", "+00:00")).timestamp() > time.time()
+    return datetime.fromisoformat(until).timestamp() > time.time()

@@ -11,7 +11,8 @@ from .._http.waiting import AsyncWaiter, Waiter
 from .._http.watcher import Watcher
 from .._models import Added, Json
 from .._runtime import PerProcess
-from . import operations
+from . import operations, schedules
+from .children import as_row
 from .each_node import EachNode
 from .effects import warn_of_missing_key
 from .following import NodeUpdates, Updates
@@ -21,9 +22,9 @@ from .outgoing import Outgoing, settings_for
 from .queue_channel import Needs, QueueChannel
 from .shared_adds import MAX_JOB_BYTES, SharedAdds
 
-_BATCH_JOBS = 1_000
-_BATCH_BYTES = 256 * 1024
-_NO_BATCHES = ("NOT_FOUND", "BODY_TOO_BIG", "HTTP_413")
+BATCH_JOBS = 1_000
+BATCH_BYTES = 256 * 1024
+NO_BATCHES = ("NOT_FOUND", "BODY_TOO_BIG", "HTTP_413")
 """A proxy may not pass the route on, and it or nsqd may have a low limit."""
 
 
@@ -44,15 +45,20 @@ class Jobs:
         await self._channel.check_key_in_transaction(waiter)
 
     async def add(self, waiter: Waiter, jobs: list[Outgoing], transaction: object) -> list[Added]:
-        has_key = any(job.key for job in jobs)
+        members = jobs
+        if any(job.children for job in jobs):
+            members = [one for job in jobs for one in job.family]
+        has_key = any(job.key for job in members)
         if transaction is not None:
             if has_key:
                 await self.check_key_in_transaction(waiter)
-            self._channel.declare_soon(settings_for(name for job in jobs for name in job.headers))
-            await self.outbox.write(waiter, transaction, jobs)
+            rows = [as_row(job, self._channel.known_settings) for job in jobs]
+            needs = settings_for(name for job in members for name in job.headers)
+            self._channel.declare_soon(needs)
+            await self.outbox.write(waiter, transaction, rows)
             return [job.result("outbox") for job in jobs]
         results = await self._send(waiter, jobs, has_key)
-        self._channel.warn_of_run_time(max((job.max_run_time or 0 for job in jobs), default=0))
+        self._channel.warn_of_run_time(max((job.max_run_time or 0 for job in members), default=0))
         # A mistyped path misses the first job too, and nsqd reports one that stops matching later.
         if jobs and not self._has_checked_key:
             self._has_checked_key = True
@@ -88,8 +94,8 @@ class Jobs:
             raise
 
     async def _add_one(self, waiter: Waiter, job: Outgoing) -> Added:
-        if job.replace:
-            return await self._replace(waiter, job)
+        if job.is_call:
+            return await self._add_by_call(waiter, job)
         query = {**self._target, **job.query(job.job_headers()), "answer": "id"}
         may_share = isinstance(waiter, AsyncWaiter) and len(job.body) <= MAX_JOB_BYTES
 
@@ -124,7 +130,7 @@ class Jobs:
                 needs=settings_for(name for job in jobs for name in job.headers),
             )
         except RefusedError as error:
-            if error.code not in _NO_BATCHES:
+            if error.code not in NO_BATCHES:
                 raise
             return None
         return [
@@ -132,9 +138,11 @@ class Jobs:
             for job, result in zip(jobs, reply["results"], strict=True)
         ]
 
-    async def _replace(self, waiter: Waiter, job: Outgoing) -> Added:
+    async def _add_by_call(self, waiter: Waiter, job: Outgoing) -> Added:
         call = operations.replacement_of(job, {"body": job.body.decode()})
-        return job.result((await self.answer(waiter, call, settings_for(job.headers)))["result"])
+        call["op"] = "replace" if job.replace else "add"
+        needs = settings_for(name for one in job.family for name in one.headers)
+        return job.result((await self.answer(waiter, call, needs))["result"])
 
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
         # A row is deleted only after nsqd has its job, so in this order a job cannot be missed.
@@ -155,6 +163,9 @@ class Jobs:
         call = call | self._channel.names
         if (each := await self._each_node(waiter, needs)) is None:
             return await self._ask(waiter, needs, call, None)
+        if call["op"] in schedules.OPERATIONS:
+            rule = "the schedules of a queue need one node or replication"
+            raise RefusedError("NOT_SUPPORTED", f"{rule}, but these addresses do not replicate")
         return await each.answer(call)
 
     async def _ask(self, waiter: Waiter, needs: Needs, call: Json, node: Node | None) -> Json:
@@ -171,11 +182,11 @@ class Jobs:
         in_outbox = None if transaction is None else partial(self.outbox.has_job, id, transaction)
         return NodeUpdates(self, self._channel, {"id": id, "for": kind}, in_outbox)
 
-    async def locate(self, waiter: Waiter, id: str) -> tuple[Node, bool]:
+    async def locate(self, waiter: Waiter, find: Json) -> tuple[Node, bool]:
         """Where to watch a job, and whether that node answers only for itself."""
         if (each := await self._each_node(waiter, frozenset())) is None:
             return await self._channel.call(waiter, _chosen_node), False
-        return await each.locate({"op": "find", "id": id, **self._channel.names}), True
+        return await each.locate(find | self._channel.names), True
 
     def watcher_at(self, node: Node, waiter: Waiter) -> Watcher:
         """Keeping the latest one saves the next wait a request."""
@@ -206,14 +217,14 @@ async def _send_batch(target: Json, node: Node, waiter: Waiter, jobs: list[Outgo
 
 
 def _batches(jobs: list[Outgoing]) -> Iterator[tuple[list[Outgoing], list[bytes]]]:
-    """A replacement goes alone."""
+    """A replacement goes alone, and so does a job with children."""
     batch: list[Outgoing] = []
     entries: list[bytes] = []
     size = 0
     for job in jobs:
         entry = job.batch_entry()
-        is_full = len(batch) == _BATCH_JOBS or size + len(entry) > _BATCH_BYTES
-        if batch and (is_full or job.replace or batch[0].replace):
+        is_full = len(batch) == BATCH_JOBS or size + len(entry) > BATCH_BYTES
+        if batch and (is_full or job.is_call or batch[0].is_call):
             yield batch, entries
             batch, entries, size = [], [], 0
         batch.append(job)

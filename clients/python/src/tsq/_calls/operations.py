@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Protocol, get_args
 
 from .._arguments.values import check_text, describe, id_of, integer_of
-from .._errors import UnavailableError
+from .._errors import Postpone, ResultError, UnavailableError
 from .._found import (
     FoundJob,
     JobCounts,
@@ -24,6 +24,8 @@ from .._found import (
 )
 from .._http.waiting import Waiter
 from .._models import Json, NewJob
+from .._runtime import running_job
+from .children import IN_FAMILY, child_fields
 from .outgoing import Outgoing, outgoing, settings_for
 
 _WHOLE_BODY = 2**30
@@ -58,6 +60,27 @@ async def change(
     call = {"op": operation, "id": id_of(id), "token": new_token(), **options}
     reply = await server.answer(waiter, call)
     return Outcome(reply["result"])
+
+
+async def children(server: Server, waiter: Waiter, topic: str, id: object) -> list[FoundJob]:
+    target = {"id": id_of(id)}
+    job = running_job.get()
+    is_own = job is not None and (job.topic, job.id) == (topic, id)
+    # A replacement may have taken the id of the job whose handler asks.
+    if is_own and job is not None and job.message_id:
+        target = {"message_id": job.message_id}
+    call = {"op": "children", "max_bytes": _WHOLE_BODY}
+    found: list[FoundJob] = []
+    while True:
+        reply = await server.answer(waiter, call | target)
+        if "page" not in reply:
+            raise ResultError(id_of(id), "not_found", "there is no such job, or no record of it")
+        if is_own and (wait_ms := reply["page"].get("wait_ms")):
+            raise Postpone(f"{wait_ms}ms")
+        found += map(read_found, reply["page"]["jobs"])
+        if "next" not in reply["page"]:
+            return found
+        target = {"message_id": reply["job"]["message_id"], "after": reply["page"]["next"]}
 
 
 async def count(server: Server, waiter: Waiter) -> JobCounts:
@@ -102,6 +125,8 @@ def replacement_of(job: Outgoing, body: Json) -> Json:
         call["delay_ms"] = max(round(job.delay * 1000), 1)
     if job.replace == "after":
         call["after_run"] = True
+    if job.children is not None:
+        call["children"] = child_fields(job.children)
     return call
 
 
@@ -128,6 +153,8 @@ async def update(server: Server, waiter: Waiter, changes: Update) -> tuple[Outco
         if found["result"] not in ("waiting", "delayed"):
             return Outcome(found["result"]), {}
         job = found["job"]
+        if "children" in job or "parent" in job:
+            raise ValueError(f"job {id} {IN_FAMILY}; add the parent again with replace=True")
         headers = json.loads(job.get("headers_json", "{}"))
         if str(headers.get("##id")) != id:
             raise ValueError(f"job {id} was added without an id of its own, so it cannot change")

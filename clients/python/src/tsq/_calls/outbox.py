@@ -7,13 +7,14 @@ import sys
 import uuid
 from collections.abc import Iterator
 from contextlib import closing, suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
-from .._found import FoundJob
+from .._found import ChildCounts, FoundJob
 from .._http.waiting import AsyncWaiter, Waiter
 from .._models import Json, encode_json
 from .._runtime import log
+from .children import family_in
 from .outgoing import Outgoing
 
 DEFAULT_TABLE = "tsq_outbox"
@@ -26,8 +27,9 @@ _CANCELLATION = "a cancellation, on a topic without track_ids"
 """The body of a row that cancels a job. A queue's topic never delivers it."""
 
 # All rows are one parameter, because drivers differ in how they name and encode parameters.
-_INSERT = """INSERT INTO {table} (topic, body, key, id, headers, deliver_at)
-SELECT job ->> 'topic', job ->> 'body', job ->> 'key', job ->> 'id', job -> 'headers',
+_INSERT = """INSERT INTO {table} (topic, body, body_bytes, key, id, headers, deliver_at)
+SELECT job ->> 'topic', job ->> 'body', decode(job ->> 'bytes', 'hex'),
+  job ->> 'key', job ->> 'id', job -> 'headers',
   clock_timestamp() + CAST(job ->> 'delay' AS float8) * interval '1 second'
 FROM json_array_elements(CAST(CAST({parameter} AS text) AS json))
   WITH ORDINALITY AS given (job, number)
@@ -42,6 +44,8 @@ WHERE topic = job ->> 'topic' AND id = job ->> 'id'"""
 _HAS_WRITTEN = """SELECT txid_current_if_assigned() IS NOT NULL AS found
 WHERE CAST({parameter} AS text) IS NOT NULL"""
 
+_UNDEFINED_TABLE = "42P01"
+
 
 class Outbox:
     def __init__(self, topic: str, table: str) -> None:
@@ -53,7 +57,15 @@ class Outbox:
 
     async def write(self, waiter: Waiter, transaction: object, jobs: list[Outgoing]) -> None:
         """An invalid job is refused before any SQL runs, so the transaction stays usable."""
-        rows = [encode_json(row) for job in jobs for row in self._rows(job)]
+        await self._insert(waiter, transaction, [row for job in jobs for row in self._rows(job)])
+
+    async def publish(self, waiter: Waiter, transaction: object, messages: list[Outgoing]) -> None:
+        """Like `write`, for events. They have no token, by which the relay knows a job."""
+        rows = [self._row(m) | {"headers": m.headers, "delay": m.delay or None} for m in messages]
+        await self._insert(waiter, transaction, rows)
+
+    async def _insert(self, waiter: Waiter, transaction: object, given: list[Json]) -> None:
+        rows = [encode_json(row) for row in given]
         start = size = 0
         for end, row in enumerate(rows, 1):
             size += len(row)
@@ -95,12 +107,19 @@ class Outbox:
             raise RuntimeError(f"{problem}; commit before you wait for job {id!r}")
         return True
 
-    def _rows(self, job: Outgoing) -> Iterator[Json]:
+    def _row(self, job: Outgoing) -> Json:
         _check_texts(job.id, job.key, *job.headers, *job.headers.values())
         if (size := len(job.body)) > _DEFAULT_MAX_BODY_BYTES:
             risk = "unless --max-msg-size is raised, the relay moves it to the failed rows"
             log.warning("%s: job %r has %d bytes; %s", self._topic, job.id, size, risk)
-        row = {"topic": self._topic, "body": job.body.decode(), "key": job.key, "id": job.id}
+        row = {"topic": self._topic, "key": job.key, "id": job.id}
+        with suppress(UnicodeDecodeError):
+            if b"\0" not in job.body:  # PostgreSQL's text cannot hold that.
+                return row | {"body": job.body.decode()}
+        return row | {"bytes": job.body.hex()}
+
+    def _rows(self, job: Outgoing) -> Iterator[Json]:
+        row = self._row(job)
         # A row that is due beyond nsqd's limit waits in the outbox, and the job that it replaces
         # must not run meanwhile.
         if job.replace and job.delay:
@@ -113,9 +132,20 @@ class Outbox:
 
     async def _execute(self, waiter: Waiter, transaction: Any, statement: str, value: str) -> Any:
         """Run a statement with one parameter. Returns the row of a query."""
+        try:
+            return await self._send(waiter, transaction, statement, value)
+        except Exception as error:
+            # The driver's own error passes, because the application may catch its type.
+            cause = getattr(error, "orig", None) or error
+            if _UNDEFINED_TABLE in (getattr(cause, name, None) for name in ("sqlstate", "pgcode")):
+                advice = "run tsq outbox create, and pass its --table as the option outbox_table"
+                log.error("the outbox %s does not exist; %s", self._table, advice)
+            raise
+
+    async def _send(self, waiter: Waiter, transaction: Any, statement: str, value: str) -> Any:
         if not hasattr(transaction, "execute") and hasattr(transaction, "cursor"):
             with closing(transaction.cursor()) as cursor:
-                return await self._execute(waiter, cursor, statement, value)
+                return await self._send(waiter, cursor, statement, value)
         # A pool would run the statement outside the application's transaction.
         if not hasattr(transaction, "execute") or hasattr(transaction, "acquire"):
             kind = type(transaction).__name__
@@ -149,8 +179,14 @@ async def _completed(waiter: Waiter, result: Any) -> Any:
         return result
     if not isinstance(waiter, AsyncWaiter):
         result.close()
-        raise TypeError("an asynchronous transaction needs an AsyncQueue")
+        raise TypeError("an asynchronous transaction needs an AsyncQueue or an AsyncClient")
     return await result
+
+
+def check_topic_name(topic: str) -> None:
+    """nsqd sees a row only after its transaction has committed."""
+    if len(topic) > 64 or not re.fullmatch(r"[A-Za-z0-9._-]+(#ephemeral)?", topic):
+        raise ValueError(f'topic must have 1 to 64 letters, digits, ".", "_" and "-": {topic!r}')
 
 
 def _check_texts(id: str, key: str | None, *headers: str) -> None:
@@ -162,9 +198,10 @@ def _check_texts(id: str, key: str | None, *headers: str) -> None:
 
 
 def _job_of(id: str, row: Json, headers: Json) -> FoundJob:
-    data = None
+    data = family = None
     with suppress(ValueError):  # Another client's body may not be JSON.
-        data = json.loads(row["body"] or "")
+        family = family_in(row["body"] or "", headers)
+        data = json.loads((family or row)["body"] or "")
     return FoundJob(
         id=id,
         state="cancelled" if "##cancel" in headers else "outbox",
@@ -173,6 +210,7 @@ def _job_of(id: str, row: Json, headers: Json) -> FoundJob:
         name=headers.get("name"),
         key=row["key"],
         attempts=0,
-        due=None if row["due"] is None else datetime.fromtimestamp(row["due"], timezone.utc),
+        due=None if row["due"] is None else datetime.fromtimestamp(row["due"], UTC),
         error=None,
+        children=ChildCounts(len(family["children"]), 0) if family else None,
     )

@@ -52,6 +52,16 @@ class Outgoing:
     Without it, a repeated request could bring back a job that was cancelled after the first.
     """
     max_run_time: float | None
+    children: list[Outgoing] | None = None
+
+    @property
+    def is_call(self) -> bool:
+        """Whether it is sent as a job call, which is no part of a batch."""
+        return bool(self.replace) or self.children is not None
+
+    @property
+    def family(self) -> list[Outgoing]:
+        return [self, *(self.children or ())]
 
     def placement(self) -> dict[str, str]:
         fields = {} if self.key is None else {"key": self.key}

@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from .._errors import RefusedError, TsqError, UnavailableError
 from .._http.node import Node
@@ -20,7 +19,6 @@ from .effects import is_ignored, useless_key, uses_keys
 from .outgoing import settings_for
 from .reminder import remind_of_schedules
 
-T = TypeVar("T")
 Needs = frozenset[str]
 """Settings that have a cost, so that only the first job that needs one turns it on."""
 
@@ -45,6 +43,7 @@ class QueueChannel(Channel):
         super().__init__(transport, topic, name)
         self.settings = settings
         self._schedules = schedules
+        self.declares_schedules = schedules is not None
         self._version = {"version": version} if version else {}
         self._declare_schedules_at = 0.0
         self._incarnation: str | None = None
@@ -84,6 +83,11 @@ class QueueChannel(Channel):
     def warn_of_run_time(self, seconds: float) -> None:
         if seconds > (limit := self._longest_run_time):
             warn_once(f"a job's max_run_time is limited to {limit:g} s by nsqd's --max-msg-timeout")
+
+    @property
+    def known_settings(self) -> Json:
+        """What can be said of the settings without asking nsqd."""
+        return self.settings_in_effect | self.settings
 
     async def check_key(self, waiter: Waiter) -> None:
         """Refuse a job's key if the queue has no use for it."""
@@ -127,7 +131,7 @@ class QueueChannel(Channel):
         own = await self.call(waiter, read)
         return {name: own[name] for name in sorted(own.keys() - self.settings.keys())}
 
-    async def call(
+    async def call[T](
         self,
         waiter: Waiter,
         send: Attempt[T],
@@ -164,7 +168,7 @@ class QueueChannel(Channel):
             # A short script waits for this thread when it ends.
             threading.Thread(target=declare, name="tsq-declare", daemon=False).start()
 
-    async def _while_declared(
+    async def _while_declared[T](
         self, send: Attempt[T], needs: Needs, node: Node, waiter: Waiter
     ) -> T:
         await self._declare_settings(needs, node, waiter)
@@ -242,6 +246,17 @@ class QueueChannel(Channel):
                     await self._declare_settings(needs, holder, waiter)
                     await self.declare(holder, waiter, {"schedules": own, **self._version})
         self._declare_schedules_at = math.inf
+
+    async def renew_schedules(self, waiter: Waiter) -> None:
+        """Tell nsqd that a running worker lists them. See docs/dev/schedules.md."""
+
+        async def renew(node: Node, waiter: Waiter) -> None:
+            if (known := self._incarnation) and await self._covers_all(node, waiter):
+                query = self.names | {"repeat": known, "renew": "true"}
+                renewal = {"schedules": self._schedules, **self._version}
+                await node.send_json("PUT", "/channel/declare", waiter, query, renewal)
+
+        await self.transport.call(waiter, renew)
 
     async def _covers_all(self, node: Node, waiter: Waiter) -> bool:
         return len(self.transport.nodes) == 1 or "peers" in await node.info(waiter)

@@ -63,7 +63,7 @@ class SharedAdds:
         try:
             seconds = waiter.limit(math.inf)
             result = await (outcome if seconds == math.inf else asyncio.wait_for(outcome, seconds))
-        except asyncio.TimeoutError:
+        except TimeoutError:
             raise UnavailableError("TIMEOUT", f"{node.url}/pub/batch: timed out") from None
         if isinstance(result, TsqError):
             raise UnavailableError(result.code, result.detail) from result

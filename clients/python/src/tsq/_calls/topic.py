@@ -1,7 +1,6 @@
 """Remembers what a client has declared, so that it creates no deleted topic without that."""
 
 from functools import partial
-from typing import TypeVar
 
 from .._errors import RefusedError, UnavailableError
 from .._http.node import Node
@@ -10,8 +9,6 @@ from .._http.transport import Attempt, Transport
 from .._http.waiting import Waiter
 from .._models import Json
 from .channel import Channel
-
-T = TypeVar("T")
 
 _MISSING = ("TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
 
@@ -45,7 +42,7 @@ class DeclaredTopic:
         self._restorations += 1
         self._is_missing = False
 
-    async def while_declared(self, send: Attempt[T], node: Node, waiter: Waiter) -> T:
+    async def while_declared[T](self, send: Attempt[T], node: Node, waiter: Waiter) -> T:
         was_missing = self._is_missing
         if was_missing:
             await share_step((self, node), node.url, waiter, partial(self._restore, node, waiter))
@@ -66,25 +63,50 @@ class ClientChannel(Channel):
     """A consumed channel, which gets nsqd's defaults for events before its first message."""
 
     def __init__(
-        self, transport: Transport, topic: str, name: str, declared: dict[str, DeclaredTopic]
+        self,
+        transport: Transport,
+        topic: str,
+        name: str,
+        declared: dict[str, DeclaredTopic],
+        start: str | None = None,
     ) -> None:
         super().__init__(transport, topic, name)
+        self._start = start
         self._declared = declared
         self._prepared: set[Node] = set()
 
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
         topic = self._declared.get(self.topic)
         if node not in self._prepared:
+            if self._start is not None:
+                await self._create_at_start(node, waiter)
             if topic is not None:  # A deleted topic must not come back without its settings.
                 await topic.declare_again(node, waiter)
             await self.declare(node, waiter, {}, events="true")
             self._prepared.add(node)
         existing = self.name if topic is None else f"{topic.channels},{self.name}"
         try:
-            return await super().receive(node, waiter, fields | {"existing": existing}, worker)
+            reply = await super().receive(node, waiter, fields | {"existing": existing}, worker)
         except RefusedError as error:
             if error.code not in _MISSING:
                 raise
             # It was deleted, or a node behind a load balancer has yet to learn of it.
             self._prepared.clear()
             raise UnavailableError(error.code, error.detail) from error
+        for received in reply["messages"]:
+            received.update(self.names)
+        return reply
+
+    async def _create_at_start(self, node: Node, waiter: Waiter) -> None:
+        """At each address, since a declaration would create the channel there without a past."""
+        query = {**self.names, "from": f"{self._start}", "with": "declaration", "events": "true"}
+        for one in [node] if self._prepared else self.transport.starting_at(node):
+            try:
+                await one.send("POST", "/channel/create", waiter, query, b"{}")
+            except UnavailableError:
+                if one is node:
+                    raise
+            except RefusedError as error:
+                # A topic that does not exist has no past.
+                if error.code not in ("TOPIC_NOT_FOUND", "CHANNEL_EXISTS"):
+                    raise

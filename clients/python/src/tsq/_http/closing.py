@@ -1,12 +1,9 @@
 """`close` and `with`, for queues and clients."""
 
-from typing import TYPE_CHECKING
+from typing import Self
 
 from .._arguments.calls import explained
 from .transport import Transport
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 
 class _Scoped:
@@ -14,10 +11,10 @@ class _Scoped:
 
     _transport: Transport
 
-    def __enter__(self) -> "Self":
+    def __enter__(self) -> Self:
         return self
 
-    async def __aenter__(self) -> "Self":
+    async def __aenter__(self) -> Self:
         return self
 
 

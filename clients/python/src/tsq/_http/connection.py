@@ -9,13 +9,10 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from .resolver import Address, Resolver
 from .response import HttpResponse, ResponseReader
 from .waiting import MAX_CALLS, Waiter, is_ready
-
-T = TypeVar("T")
 
 _PIECE_BYTES = 65_536
 _MAX_IDLE = 15.0
@@ -70,7 +67,7 @@ class Connection:
         await waiter.until_ready(sock, False, waiter.timeout)
         return await reader.read()
 
-    async def _complete(
+    async def _complete[T](
         self, operation: Callable[[], T], writes: bool, waiter: Waiter, seconds: float
     ) -> T:
         while True:

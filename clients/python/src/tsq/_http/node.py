@@ -32,7 +32,7 @@ _NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
 """OpenSSL's reasons for a response in plain text, before and since its release 3.2."""
 _UNRESERVED = re.compile(r"[A-Za-z0-9._-]*")
 _DOWN_CODES = ("EXITING", "HTTP_404", "HTTP_502", "HTTP_503")
-_pools: "PerProcess[WeakValueDictionary[object, Pool]]" = PerProcess(WeakValueDictionary)
+_pools: PerProcess[WeakValueDictionary[object, Pool]] = PerProcess(WeakValueDictionary)
 """Each lasts as long as a queue or client has its address."""
 
 

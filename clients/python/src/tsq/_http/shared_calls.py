@@ -27,7 +27,8 @@ _SHARE_OF_NSQD = 0.8
 """Of an attempt's time. nsqd then says why it cannot answer, before the caller gives up."""
 _SEARCH_SECONDS = 8
 """nsqd may search for 5 s before it replies to a `list`."""
-_READS = ("find", "counts")
+_PAGES = ("list", "list_schedules", "children")
+_READS = ("find", "counts", "find_schedule")
 
 
 @dataclass(slots=True)
@@ -70,7 +71,7 @@ async def send_call(call: Json, node: Node, waiter: Waiter) -> Json:
     timeout_ms = round(1000 * _SHARE_OF_NSQD * waiter.limit(waiter.timeout))
     encoded = encode_json(call | {"timeout_ms": min(max(timeout_ms, 1), _MAX_TIMEOUT_MS)}).encode()
     reply = None
-    if operation != "list" and len(encoded) <= _MAX_BYTES:
+    if operation not in _PAGES and len(encoded) <= _MAX_BYTES:
         reply = await _share("read" if operation in _READS else "change", encoded, node, waiter)
         if reply is not None and reply["outcome"] == "again":
             reply = await _share("slow", encoded, node, waiter)

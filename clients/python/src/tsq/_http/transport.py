@@ -7,7 +7,6 @@ import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
 from .._arguments.durations import seconds_of
 from .._arguments.values import describe
@@ -18,8 +17,7 @@ from .address import check_all_or_no_tls, urls_of
 from .node import Node, Tls, Trust
 from .waiting import CallLimit, Waiter, run, too_many_calls
 
-T = TypeVar("T")
-Attempt = Callable[[Node, Waiter], Awaitable[T]]
+type Attempt[T] = Callable[[Node, Waiter], Awaitable[T]]
 
 DEFAULT_LEASE = 15.0
 _HEAD_START = 0.5
@@ -123,11 +121,11 @@ class Transport:
             if node.probe_at <= time.monotonic():
                 node.probe_at = time.monotonic() + self.interval
                 with suppress(RuntimeError):  # Python starts no threads while it exits.
-                    start_thread("probe", self._probe, node)
+                    start_thread("probe", self.probe, node)
         self._current = self.after(self._current)
         return self._current
 
-    def _probe(self, node: Node) -> None:
+    def probe(self, node: Node) -> None:
         """A success marks the node as healthy, so no job has to wait for a silent one."""
         with suppress(TsqError):
             run(node.send("GET", "/delivering", Waiter(self.request_timeout)))
@@ -178,7 +176,7 @@ class Transport:
             return [None]
         return [*self.starting_at(self.pick())]
 
-    async def call(self, waiter: Waiter, attempt: Attempt[T], only: Node | None = None) -> T:
+    async def call[T](self, waiter: Waiter, attempt: Attempt[T], only: Node | None = None) -> T:
         """Repeat `attempt` until it succeeds, is refused, or the call's time is up.
 
         If `only` is given, no other node is asked.
@@ -200,7 +198,7 @@ class Transport:
             pauses = self.pauses()
             left = deadline - time.monotonic()
             reconnected: list[Node] = []
-            same_node = None
+            same_node = earlier = None
             while left > 0:
                 node, same_node = only or same_node or self.pick(), None
                 waiter.timeout = min(timeout, left)
@@ -221,7 +219,13 @@ class Transport:
                     if error.code == "DISCONNECTED" and node not in reconnected:
                         reconnected.append(same_node := node)
                     await waiter.sleep(min(next(pauses), deadline - time.monotonic()))
+                    if error.code != "TIMEOUT":
+                        earlier = error
                     if (left := deadline - time.monotonic()) <= 0:
+                        # The end of the call may have cut its last attempt short.
+                        if earlier is not None and earlier is not error:
+                            error.detail += f"; before that, {earlier}"
+                            error.args = error.code, error.detail
                         raise
             raise too_many_calls()
 

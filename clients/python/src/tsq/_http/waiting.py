@@ -14,13 +14,11 @@ import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine
 from contextvars import Context
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 from weakref import WeakValueDictionary
 
 from .._errors import UnavailableError
 from .._runtime import start_thread, warn_once
-
-T = TypeVar("T")
 
 MAX_CALLS = 64
 """How many calls of one client send requests at the same time."""
@@ -29,7 +27,7 @@ Background = Callable[[], Coroutine[Any, Any, None]]
 _tasks: set[asyncio.Task[None]] = set()  # asyncio itself holds tasks weakly.
 
 
-def run(call: Coroutine[Any, Any, T]) -> T:
+def run[T](call: Coroutine[Any, Any, T]) -> T:
     """Complete a coroutine that uses a blocking `Waiter`."""
     try:
         call.send(None)
@@ -56,7 +54,7 @@ def warn_if_on_event_loop() -> None:
         warn_once(f"a call of Queue or Client blocks the running event loop; {advice}")
 
 
-def run_blocking(call: Coroutine[Any, Any, T]) -> T:
+def run_blocking[T](call: Coroutine[Any, Any, T]) -> T:
     """Like `run`, for a call that the application makes."""
     warn_if_on_event_loop()
     return run(call)
@@ -169,7 +167,7 @@ class Waiter:
         """Run a coroutine beside the caller. It must wait through this class."""
         start_thread("watch", lambda: run(work()))
 
-    async def in_turn(
+    async def in_turn[T](
         self, limit: CallLimit, seconds: float, call: Callable[[], Awaitable[T]]
     ) -> T:
         """Make a call once there is room for it, if that is within `seconds`."""
@@ -224,17 +222,17 @@ class AsyncWaiter(Waiter):
                 on_cancelled()
 
         # It serves other callers too, so it must not count as a part of this one's job.
-        _tasks.add(task := Context().run(asyncio.get_running_loop().create_task, work()))
+        _tasks.add(task := asyncio.create_task(work(), context=Context()))
         task.add_done_callback(on_done)
 
-    async def in_turn(
+    async def in_turn[T](
         self, limit: CallLimit, seconds: float, call: Callable[[], Awaitable[T]]
     ) -> T:
         semaphore = limit.loops.setdefault(asyncio.get_running_loop(), asyncio.Semaphore(MAX_CALLS))
         if semaphore.locked():
             try:
                 await asyncio.wait_for(semaphore.acquire(), seconds)
-            except asyncio.TimeoutError:
+            except TimeoutError:
                 raise too_many_calls() from None
         else:
             await semaphore.acquire()

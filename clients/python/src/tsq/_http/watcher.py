@@ -62,7 +62,7 @@ class Watcher:
         """Whether the session replaces a lost one, and nsqd has not recognized it yet."""
 
     @staticmethod
-    def at(node: Node, waiter: Waiter, timeout: float) -> "Watcher":
+    def at(node: Node, waiter: Waiter, timeout: float) -> Watcher:
         """It lasts while somebody keeps it, and all queues with the same login share it."""
         watchers, key = _watchers.get(), (node.identity, waiter.loop())
         return watchers.get(key) or watchers.setdefault(key, Watcher(node, type(waiter), timeout))
@@ -155,6 +155,8 @@ class Watcher:
             key, goes_on = update["key"], update["outcome"] == "changed"
             watch = self._watches.get(key) if goes_on else self._watches.pop(key, None)
             if watch is not None:
+                if goes_on:  # A watch that is sent again must follow the same job.
+                    watch.fields["message_id"] = update["job"]["message_id"]
                 watch.tell(update)
             elif goes_on:  # The request that ended it has overtaken the one that began it.
                 self._forgotten.append(key)
@@ -177,4 +179,4 @@ class Watcher:
             self._fail(UnavailableError("DISCONNECTED", "the request's task was cancelled"))
 
 
-_watchers: "PerProcess[WeakValueDictionary[object, Watcher]]" = PerProcess(WeakValueDictionary)
+_watchers: PerProcess[WeakValueDictionary[object, Watcher]] = PerProcess(WeakValueDictionary)

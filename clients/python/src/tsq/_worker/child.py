@@ -24,7 +24,6 @@ from .._runtime import start_thread
 from . import queries
 from .children import Children, adopt_orphans, kill_with_group
 from .handlers import Handlers, Remainder
-from .in_process import create_task
 from .lease import INTERRUPTED, Response
 from .progress import MIN_INTERVAL
 from .run import Run
@@ -54,7 +53,7 @@ class Notice(NamedTuple):
     is_cancelled: bool
 
     @staticmethod
-    def of(run: Run) -> "Notice":
+    def of(run: Run) -> Notice:
         return Notice(
             run.is_stopping, run.is_lost, run.must_end, run.limit_reached, run.is_cancelled
         )
@@ -195,7 +194,7 @@ def serve_forks(link: Link, handlers: Handlers) -> None:
                         link.send(number)
             else:
                 return
-    except (ConnectionError, EOFError):
+    except ConnectionError, EOFError:
         return  # The worker has died.
     finally:
         children.close()
@@ -236,7 +235,7 @@ class _Child:
             if not isinstance(result, tuple):
                 # One loop for all jobs, since an application's connections are bound to it.
                 loop = self._loop = self._loop or asyncio.new_event_loop()
-                task = create_task(loop, self._complete(result, *job), context)
+                task = loop.create_task(self._complete(result, *job), context=context)
                 result = loop.run_until_complete(task)
             _flush()
             self._is_busy = False

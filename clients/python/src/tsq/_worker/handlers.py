@@ -1,9 +1,7 @@
 """Calls an application's handler, and turns its outcome into a response to nsqd."""
 
-import builtins
 import inspect
 import json
-import sys
 import traceback
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import (
@@ -14,21 +12,23 @@ from contextlib import (
 )
 from contextvars import Context, copy_context
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from .._errors import HoldQueue, Postpone, Reject
 from .._models import Delivery, Encoder, Job, Json, Notices, format_duration
 from .._reports import shortened
 from .._runtime import RunningJob, log, running_job
+from .._tracing import Process
 from .context import own_copy
 from .lease import FINISH, HOLD, INTERRUPTED, TOO_LONG, Response, label_of
 from .mistakes import check_handlers, warn_of_error
 from .results import complete, has_pending_work, take_handler_result
 from .run import Run
 
-D = TypeVar("D", bound=Delivery)
-Handler = Callable[[D], object] | Mapping[str, Callable[[D], object]]
-Around = Callable[[D], AbstractContextManager[object] | AbstractAsyncContextManager[object]]
+type Handler[D: Delivery] = Callable[[D], object] | Mapping[str, Callable[[D], object]]
+type Around[D: Delivery] = Callable[
+    [D], AbstractContextManager[object] | AbstractAsyncContextManager[object]
+]
 Remainder = Callable[[], Awaitable[None]]
 """The part of a run that needs an event loop."""
 _SHORTEST_POSTPONEMENT = 0.001
@@ -50,7 +50,7 @@ class Unhandled(LookupError):
 
 
 class Handlers:
-    def __init__(
+    def __init__[D: Delivery](
         self,
         topic: str,
         read: Callable[[Json], D],
@@ -58,12 +58,18 @@ class Handlers:
         around: Around[D] | None,
         on_killed: Callable[[D, Exception], object] | None = None,
         encoder: Encoder | None = None,
+        process: Process | None = None,
     ) -> None:
         """`on_killed` gets the failure of a run whose handler could not end, and so not report."""
         check_handlers(handler, around)
         by_name = dict(handler) if isinstance(handler, Mapping) else None
         functions: list[Any] = [handler] if by_name is None else list(by_name.values())
         self.topic = topic
+        self.label = topic
+        """For the log. With the id of a message, it must be enough to find its dead letter."""
+        self.on_failure: Callable[[BaseException], object] | None = None
+        """Gets each failure that is logged."""
+        self._process = process
         self.are_coroutines = all(map(inspect.iscoroutinefunction, functions))
         self._coroutines = {id(one) for one in functions if inspect.iscoroutinefunction(one)}
         self._only = functions[0]
@@ -94,12 +100,16 @@ class Handlers:
                 raise Unhandled(name)
         delivery = self._read(received)
         delivery._notices = notices
+        notices.message_id = received["id"]
         notices.keeps_result = received.get("keeps_result", False) and isinstance(delivery, Job)
         notices.encoder, notices.is_last_attempt = self._encoder, _is_last_attempt(received)
-        running_job.set(RunningJob(self.topic, delivery.id, delivery.headers))
+        running_job.set(RunningJob(self.topic, delivery.id, delivery.headers, received.get("id")))
         if id(handler) in self._coroutines:
-            return partial(self._call_coroutine, handler, delivery)
+            call = self._call_coroutine if self._process is None else self._trace_coroutine
+            return partial(call, handler, delivery)
         with ExitStack() as stack:
+            if self._process is not None:
+                stack.enter_context(self._process([delivery], False))
             if self._around is not None:
                 stack.enter_context(self._around(delivery))
             # A lambda or a decorator may hide a coroutine function.
@@ -108,7 +118,14 @@ class Handlers:
             take_handler_result(result, notices)
         return None
 
-    async def _call_coroutine(self, handler: Callable[[D], Awaitable[object]], delivery: D) -> None:
+    async def _trace_coroutine[D: Delivery](self, handler: Callable[[D], Any], delivery: D) -> None:
+        assert self._process is not None
+        with self._process([delivery], False):
+            await self._call_coroutine(handler, delivery)
+
+    async def _call_coroutine[D: Delivery](
+        self, handler: Callable[[D], Awaitable[object]], delivery: D
+    ) -> None:
         if self._around is None:
             take_handler_result(await complete(handler(delivery)), delivery._notices)
             return
@@ -159,8 +176,10 @@ class Handlers:
     def _log_failure(self, received: Json, run: Run, error: BaseException) -> None:
         future = "will be retried" if will_run_again(run, error) else "will not run again"
         log.error(
-            "%s: %s has failed, and %s", self.topic, label_of(received), future, exc_info=error
+            "%s: %s has failed, and %s", self.label, label_of(received), future, exc_info=error
         )
+        if self.on_failure is not None:
+            self.on_failure(error)
 
 
 def will_run_again(notices: Notices, error: BaseException) -> bool:
@@ -192,7 +211,6 @@ async def _await_within(stack: ExitStack, pending: object, notices: Notices) -> 
 def unwrap(error: BaseException) -> BaseException:
     """Take a lone `Postpone` or `Reject` out of the group in which a `TaskGroup` raises it."""
     inner = error
-    if sys.version_info >= (3, 11):
-        while isinstance(inner, builtins.BaseExceptionGroup) and len(inner.exceptions) == 1:
-            inner = inner.exceptions[0]
+    while isinstance(inner, BaseExceptionGroup) and len(inner.exceptions) == 1:
+        inner = inner.exceptions[0]
     return inner if isinstance(inner, Postpone | Reject) else error

@@ -4,7 +4,7 @@ import asyncio
 import queue
 import sys
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from contextlib import suppress
 from contextvars import Context
 from functools import partial
@@ -80,7 +80,7 @@ class LoopRunner:
 
     def _spawn(self, lease: Lease, remainder: Remainder | None, context: Context) -> None:
         run = self._start(lease) if remainder is None else self._complete(lease, remainder)
-        task = create_task(self._loop, run, context)
+        task = self._loop.create_task(run, context=context)
         self._tasks.add(task)
         task.add_done_callback(partial(self._report, lease))
 
@@ -138,12 +138,16 @@ class ThreadRunner:
     def __init__(self, worker: Worker, handlers: Handlers, count: int, loop: LoopRunner) -> None:
         self._worker = worker
         self._handlers = handlers
-        self._count = count
+        self._count = 0
         self._loop = loop
         self._inbox: queue.SimpleQueue[Lease | None] = queue.SimpleQueue()
         # Whoever removes a lease from here first decides whether its thread is replaced.
         self._calling: dict[Lease, bool] = {}
-        for _ in range(count):
+        self.grow_to(count)
+
+    def grow_to(self, count: int) -> None:
+        while self._count < count:
+            self._count += 1
             start_thread("handler", self._serve)
 
     def start(self, leases: list[Lease]) -> None:
@@ -170,11 +174,3 @@ class ThreadRunner:
                 else:
                     self._loop.resume(lease, result, context)
             is_needed = self._calling.pop(lease, False)
-
-
-def create_task(
-    loop: asyncio.AbstractEventLoop, run: Coroutine[Any, Any, Response], context: Context
-) -> asyncio.Task[Response]:
-    if sys.version_info >= (3, 11):
-        return loop.create_task(run, context=context)
-    return context.run(loop.create_task, run)

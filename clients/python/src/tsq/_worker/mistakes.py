@@ -2,6 +2,7 @@
 
 import dis
 import inspect
+from annotationlib import Format
 from collections.abc import Mapping
 from itertools import pairwise
 from types import CodeType, FunctionType, MethodType
@@ -44,8 +45,9 @@ def signature_of(function: Any) -> inspect.Signature | None:
     if hasattr(function, "__wrapped__"):
         return None
     try:
-        return inspect.signature(function)
-    except (TypeError, ValueError):
+        # An annotation may use a name that is imported only for type checking.
+        return inspect.signature(function, annotation_format=Format.FORWARDREF)
+    except TypeError, ValueError:
         return None
 
 
@@ -85,7 +87,7 @@ def may_read_name(handler: object) -> bool:
         return False
     job = code.co_varnames[is_method]
     for load, read in pairwise(dis.get_instructions(code)):
-        # Since Python 3.13, one instruction may load two variables.
+        # One instruction may load two variables.
         loaded = load.argval[-1] if isinstance(load.argval, tuple) and load.argval else load.argval
         if read.opname == "LOAD_ATTR" and read.argval == "name" and loaded == job:
             return True

@@ -44,15 +44,19 @@ class Receiver:
             # Without partitions each node has its own messages, so wait only if all were empty.
             # The outcome of finishes must be known in time to repeat them.
             count = len(transport.nodes)
-            wait = transport.interval / count if empty_polls >= count - 1 and not finished else 0
+            may_wait = self._worker.has_answer and empty_polls >= count - 1 and not finished
+            wait = transport.interval / count if may_wait else 0
             sent_at = time.monotonic()
             try:
                 leases = self._receive(node, slots, wait, finished)
             except TsqError as error:
                 self._worker.settle(finished, is_applied=False)
+                has_begun = self._worker.is_in_background and self._worker.has_answer is not None
+                if transport.may_retry(error) or has_received:
+                    self._worker.has_answer = False
                 if transport.may_retry(error):
                     time.sleep(next(pauses))
-                elif has_received:
+                elif has_received or has_begun:
                     log.error("%s: cannot receive, and will try again: %s", self._topic, str(error))
                     node = transport.after(node)
                     time.sleep(transport.request_timeout)
@@ -60,7 +64,7 @@ class Receiver:
                     raise
                 continue
             self._worker.settle(finished, is_applied=True)
-            has_received = True
+            has_received = self._worker.has_answer = True
             pauses = transport.pauses()
             empty_polls = 0 if leases else empty_polls + 1
             now = time.monotonic()

@@ -18,6 +18,7 @@ from .handlers import Handlers
 from .in_process import LoopRunner, ThreadRunner
 from .processes import ForkServer, ProcessRunner
 from .receiver import Receiver
+from .renewal import renewing_schedules
 from .signals import Stop, stop_on_signals
 from .worker import Worker
 
@@ -58,10 +59,10 @@ class Session:
         self._is_cancelled = False
         self._task: asyncio.Task[object] | None = None
         self._failure: BaseException | None = None
-        self._ended: Future[None] = Future()
+        self.ended: Future[None] = Future()
         self._needs_caller = threading.Event()  # To return, or to start an event loop.
-        self._worker = Worker(channel, handlers, concurrency, limit, self._should_stop)
-        self._coroutines = LoopRunner(self._worker, handlers, self._needs_caller.set)
+        self.worker = Worker(channel, handlers, concurrency, limit, self._should_stop)
+        self._coroutines = LoopRunner(self.worker, handlers, self._needs_caller.set)
         self._has_children = processes
         self._fork_server: ForkServer | None = None
 
@@ -78,9 +79,9 @@ class Session:
                 self._wait_until_needed()
                 raise
             finally:
-                if self._needs_caller.is_set() and not self._ended.done():
+                if self._needs_caller.is_set() and not self.ended.done():
                     asyncio.run(self._serve_coroutines())
-            self._ended.result()
+            self.ended.result()
 
     async def run_async(self, stop: Stop | None, signals: bool) -> None:
         stop_event = _stop_event(stop, signals)
@@ -91,7 +92,7 @@ class Session:
             await self._serve_coroutines()
 
     @staticmethod
-    def run_all(sessions: "Sequence[Session]") -> None:
+    def run_all(sessions: Sequence[Session]) -> None:
         """Run workers without coroutines until a signal comes, or one of them fails."""
         for session in sessions:
             session._prepare()
@@ -108,7 +109,14 @@ class Session:
                 for session in sessions:
                     session._wait_until_needed()
         for session in sessions:
-            session._ended.result()
+            session.ended.result()
+
+    def resize(self, concurrency: int) -> None:
+        """Change the number of slots of a worker without child processes."""
+        self._concurrency = concurrency
+        if isinstance(runner := getattr(self.worker, "runner", None), ThreadRunner):
+            runner.grow_to(concurrency)
+        self.worker.set_concurrency(concurrency)
 
     def _prepare(self) -> None:
         """This forks, so call it before any worker starts a thread."""
@@ -125,7 +133,7 @@ class Session:
 
     async def _serve_coroutines(self) -> None:
         watching = self._coroutines.attach()
-        working = asyncio.wrap_future(self._ended)
+        working = asyncio.wrap_future(self.ended)
         working.add_done_callback(lambda _: watching.cancel())
         try:
             await asyncio.shield(working)
@@ -152,7 +160,7 @@ class Session:
         self._is_cancelled = True
 
     def _supervise(self) -> None:
-        worker = self._worker
+        worker = self.worker
         try:
             with ExitStack() as stack:
                 (workers := self._channel.transport.workers.get()).add(self._is_asked_to_stop)
@@ -168,13 +176,13 @@ class Session:
         except BaseException as error:
             self._fail(error)
         if self._failure is None:
-            self._ended.set_result(None)
+            self.ended.set_result(None)
         else:
-            self._ended.set_exception(self._failure)
+            self.ended.set_exception(self._failure)
         self._needs_caller.set()
 
     def _start_runner(self) -> None:
-        worker, handlers, count = self._worker, self._handlers, self._concurrency
+        worker, handlers, count = self.worker, self._handlers, self._concurrency
         if (server := self._fork_server) is not None:
             worker.runner = ProcessRunner(
                 worker, server, handlers.topic, count, self._max_jobs, self._fail
@@ -188,7 +196,8 @@ class Session:
 
     def _receive(self) -> None:
         try:
-            Receiver(self._channel, self._worker).run()
+            with renewing_schedules(self._channel):
+                Receiver(self._channel, self.worker).run()
         except BaseException as error:
             self._fail(error)
 

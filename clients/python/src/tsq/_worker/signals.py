@@ -42,8 +42,10 @@ def stop_on_signals() -> Iterator[Stop]:
     if is_main and not _previous:
         for number in signal.SIGTERM, signal.SIGINT:
             _previous[number] = signal.signal(number, _on_signal)
-        # `nohup` ignores it, and an application may use it for a reload.
-        if _HANGUP is not None and signal.getsignal(_HANGUP) == signal.SIG_DFL:
+        # `nohup` ignores it, and an application may use it for a reload. A program with its own
+        # handler of SIGTERM, such as a web server, would go on without its worker.
+        is_hosted = callable(_previous[signal.SIGTERM])
+        if _HANGUP is not None and not is_hosted and signal.getsignal(_HANGUP) == signal.SIG_DFL:
             _previous[_HANGUP] = signal.signal(_HANGUP, _on_signal)
     try:
         yield event

@@ -106,6 +106,28 @@ class Worker:
         self._renew_at = 0.0
         self._deadline = math.inf
         self._has_passed_on = False
+        self.is_paused = False
+        self.is_in_background = False
+        """Whether its caller waits only for the first request, and would miss a later error."""
+        self.has_answer: bool | None = None
+        """Whether the latest `/receive` has succeeded. None until the first has ended."""
+        self._probe_at = 0.0
+
+    @property
+    def is_connected(self) -> bool:
+        """A worker without a free slot learns of a failure from its renewals."""
+        is_reachable = any(node.is_healthy for node in self._transport.nodes)
+        return bool(self.has_answer) and is_reachable and not self.is_stopping
+
+    def set_paused(self, is_paused: bool) -> None:
+        with self._changed:
+            self.is_paused = is_paused
+            self._changed.notify_all()
+
+    def set_concurrency(self, concurrency: int) -> None:
+        with self._changed:
+            self._concurrency = concurrency
+            self._changed.notify_all()
 
     @property
     def is_stopping(self) -> bool:
@@ -116,6 +138,7 @@ class Worker:
         with self._changed:
             self._changed.wait_for(lambda: not self._batch, _LINGER)
             self._batch.clear()
+            # Even a paused worker declares its channel, with a request whose jobs it gives back.
             while not self.is_stopping and self._free_slots() <= 0:
                 self._send_finished()
                 self._changed.wait()
@@ -127,7 +150,7 @@ class Worker:
             return self._free_slots(), finished
 
     def _free_slots(self) -> int:
-        if self._unstarted or self._holds:
+        if self._unstarted or self._holds or (self.is_paused and self.has_answer):
             return 0
         if len(self._abandoned) >= max(_MAX_ABANDONED, self._concurrency):
             return 0
@@ -164,10 +187,10 @@ class Worker:
         to_confirm = [lease for lease in leases if is_late or lease is self._suspect]
         unconfirmed = set(to_confirm) - self.leases.renew(to_confirm) if to_confirm else set()
         with self._changed:
-            is_stopping = self.is_stopping
+            gives_back = self.is_stopping or self.is_paused
             for lease in leases:
-                if is_stopping or lease in unconfirmed or lease not in self.leases.held:
-                    self.leases.respond(lease, GIVE_BACK if is_stopping else _postponed(1))
+                if gives_back or lease in unconfirmed or lease not in self.leases.held:
+                    self.leases.respond(lease, GIVE_BACK if gives_back else _postponed(1))
                     self._release(lease)
                 else:
                     self._batch.add(lease)
@@ -269,6 +292,10 @@ class Worker:
             for lease in list(self._running):
                 self._check(lease, now)
             self._progress.send_due(self._running, now)
+            if self.is_paused and now >= self._probe_at:  # It would send nothing else.
+                self._probe_at = now + self._transport.interval
+                for node in self._transport.nodes:
+                    start_thread("probe", self._transport.probe, node)
             if now >= self._renew_at:
                 interval = min(self._transport.interval, _RENEWAL_INTERVAL)
                 self._renew_at = now + interval

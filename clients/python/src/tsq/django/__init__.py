@@ -7,7 +7,8 @@ Django before 6.0 needs the package `django-tasks`.
 """
 
 from ._backend import Backend, fake_server
+from ._children import child
 from ._job_options import job_options
 from ._running import current_job
 
-__all__ = ["Backend", "current_job", "fake_server", "job_options"]
+__all__ = ["Backend", "child", "current_job", "fake_server", "job_options"]

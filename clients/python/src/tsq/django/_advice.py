@@ -19,6 +19,7 @@ _LATER = "task.using(run_after=timezone.now() + timedelta(seconds=30))"
 _QUEUE_SETTING = 'give the queue "settings": {%s} in the OPTIONS of TASKS'
 _EVERY_EXCEPTION = "every exception is retried; raise tsq.Reject for one that should not be"
 _NO_ACKS = "leave it out: a task is finished only after it has run, and none is fetched ahead"
+_CHILDREN = "write job_options(parent, children=[tsq.django.child(task, ...), ...])"
 _RESULTS = 'to store return values, write "keep_results": True in the OPTIONS of TASKS'
 
 FOR_TASKS = _table(
@@ -48,6 +49,7 @@ FOR_TASKS = _table(
         "name": "leave it out: a task's name is its import path",
         "args kwargs": "pass the arguments to enqueue",
         "link link_error": "let the task enqueue the next one",
+        "children chord group depends_on": _CHILDREN,
         "on_commit": "write task.enqueue(...), which waits for the commit",
         "cron crontab every": 'add it to "schedules" in the OPTIONS of TASKS',
     }
@@ -59,9 +61,9 @@ FOR_METHODS = _table(
         "apply_async schedule": f"write task.enqueue(...), or {_LATER}.enqueue(...)",
         "delay_on_commit apply_async_on_commit": FOR_TASKS["on_commit"],
         "apply run": "write task.call(...)",
-        "retry": "raise an exception, or tsq.Postpone(seconds), which uses no attempt",
+        "retry": "raise an exception, or tsq.Postpone(seconds), which never runs out of attempts",
         "request": "write tsq.django.current_job(), which has id and attempts",
-        "s si signature": "there are no chains or groups; let a task enqueue the next one",
+        "s si signature": f"for a chord, {_CHILDREN}; for a chain, let a task enqueue the next one",
         "AsyncResult": "write task.get_result(id)",
         "update_state": "write tsq.django.current_job().update_progress(value)",
     }

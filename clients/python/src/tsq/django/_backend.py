@@ -6,6 +6,7 @@ from datetime import datetime
 from typing import Any, cast
 
 from asgiref.sync import sync_to_async
+from django.conf import settings
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import setting_changed
@@ -14,8 +15,7 @@ from django.utils import timezone
 
 from .._arguments.values import id_of
 from .._calls import fake
-from .._calls.data import encode_data
-from .._calls.outgoing import outgoing
+from .._calls.children import problem_with
 from .._http.transport import enqueue_timeout_of
 from .._http.waiting import Waiter, run
 from .._models import Added, Job, Json, NewJob
@@ -24,6 +24,7 @@ from .._runtime import warn_once
 from .._worker.handlers import Unhandled
 from ..testing import FakeServer
 from ._advice import FOR_TASKS, TAKEN_ID
+from ._children import Child
 from ._commit import send_after_commit, transactions_to_await
 from ._commit_queue import CommitQueue
 from ._job_options import TsqTask, options_of
@@ -48,7 +49,10 @@ setting_changed.connect(_forget_queues)
 def _check_job(queue: Queue, data: Json, enqueue_timeout: Any = None, **options: Any) -> None:
     """Raise for a mistake while the transaction can still roll back."""
     enqueue_timeout_of(enqueue_timeout)
-    if outgoing(NewJob(data, **options), encode_data(data, "data").encode()).key:
+    job = queue._outgoing(NewJob(data, **options))
+    if job.children is not None and (problem := problem_with(queue._channel.known_settings)):
+        raise ValueError(problem)
+    if any(one.key for one in job.family):
         run(queue._jobs.check_key_in_transaction(Waiter()))
 
 
@@ -172,7 +176,19 @@ class Backend(BaseTaskBackend):
             options["replace"] = "after"
         if (due := task.run_after) is not None:
             options["delay"] = due if timezone.is_aware(due) else due.astimezone()
+        if options.get("children") is not None:
+            options["children"] = [self._job_of(one, task) for one in options["children"]]
         return result, {"args": result.args, "kwargs": result.kwargs}, options
+
+    def _job_of(self, child: Child, parent: Any) -> NewJob:
+        task = child.task
+        if (task.backend, task.queue_name) != (parent.backend, parent.queue_name):
+            place = f"task.using(queue_name={parent.queue_name!r}, backend={parent.backend!r})"
+            problem = f"the child {task.module_path} must be in its parent's queue"
+            raise ValueError(f"{problem}; write child({place}, ...)")
+        _, data, options = self._prepare(task, child.args, child.kwargs)
+        options.pop("enqueue_timeout", None)  # The parent's applies to the whole enqueue.
+        return NewJob(data, **options)
 
     def _enqueued(self, result: Any, added: Added) -> Any:
         if added.duplicate:  # A result has no status for that.
@@ -201,10 +217,12 @@ class Backend(BaseTaskBackend):
             more["outbox_table"] = table
         try:
             arguments = arguments_of(self.options) | arguments_of(own) | more
-            return kind(*extra, name=self.options.get("prefix", "") + name, **arguments)
+            queue = kind(*extra, name=self.options.get("prefix", "") + name, **arguments)
         except (TypeError, ValueError, OSError) as error:
             where = f"TASKS[{self.alias!r}]['OPTIONS'], for the queue {name!r}"
             raise ImproperlyConfigured(f"{where}: {error}") from None
+        queue._default_zone = settings.TIME_ZONE
+        return queue
 
     def _worker_queue(self, name: str) -> Queue:
         """Only workers declare schedules, so that a web server with older code changes none."""

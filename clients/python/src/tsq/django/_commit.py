@@ -56,7 +56,7 @@ class _Batch:
 
 
 _batches: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
-_committed: "WeakKeyDictionary[Any, set[_HeldCall]]" = WeakKeyDictionary()
+_committed: WeakKeyDictionary[Any, set[_HeldCall]] = WeakKeyDictionary()
 """By connection, the calls that have committed and are still to be sent."""
 _numbers = count()
 
@@ -75,7 +75,7 @@ class _HeldCall:
         target: tuple[str, str],
         label: str,
         send: Callable[[], object],
-        cancels: "list[_HeldCall] | None",
+        cancels: list[_HeldCall] | None,
     ) -> None:
         self.number = next(_numbers)
         self.target = target

@@ -4,15 +4,15 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, fields
 from functools import partial
 from types import EllipsisType
-from typing import Any, TypeVar, overload
+from typing import Any, overload
 
 from ._advice import FOR_METHODS, FOR_TASKS, advice_for
+from ._children import checked_children
 from ._tasks import Task
-
-T = TypeVar("T")
 
 NAMES = (
     "attempts",
+    "children",
     "enqueue_timeout",
     "headers",
     "id",
@@ -35,7 +35,7 @@ class TsqTask(Task):
     enqueue_on_commit: bool | EllipsisType | None = field(default=..., repr=False)
     """Only django-tasks 0.9 always passes this, as None if the backend is to decide."""
 
-    def __new__(cls, **given: object) -> "TsqTask":
+    def __new__(cls, **given: object) -> TsqTask:
         _refuse_unknown(given.keys() - cls.__dataclass_fields__.keys(), _DECORATOR, "@task")
         return object.__new__(cls)
 
@@ -49,17 +49,19 @@ class TsqTask(Task):
 
 
 @overload
-def job_options(task: T, /, **options: Any) -> T: ...
+def job_options[T](task: T, /, **options: Any) -> T: ...
 @overload
-def job_options(**options: Any) -> Callable[[T], T]: ...
+def job_options[T](**options: Any) -> Callable[[T], T]: ...
 def job_options(task: Any = None, /, **options: Any) -> Any:
     """Return a copy of a task with options of `Queue.add`. Without a task, this is a decorator.
 
     The options are `attempts`, `retry`, `max_run_time`, `id`, `key`, `replace`, `reuse_id`,
-    `headers` and `enqueue_timeout`. With `replace=True`, a task whose id is running runs after that
-    one.
+    `headers`, `children` and `enqueue_timeout`. With `replace=True`, a task whose id is running
+    runs after that one. With `children=[child(task, ...)]`, it runs once those tasks have ended.
     """
     _refuse_unknown(options, NAMES, "job_options")
+    if options.get("children") is not None:
+        options["children"] = checked_children(options["children"])
     if task is None:
         return partial(job_options, **options)
     if not isinstance(task, Task):

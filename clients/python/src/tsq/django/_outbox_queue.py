@@ -44,7 +44,7 @@ class OutboxQueue(Queue):
     def result(self, id: str, *, transaction: object = None, **options: Any) -> Any:
         return super().result(id, transaction=self._or_default(transaction), **options)
 
-    def watch(self, id: str, *, transaction: object = None) -> Generator[FoundJob, None, None]:
+    def watch(self, id: str, *, transaction: object = None) -> Generator[FoundJob]:
         return super().watch(id, transaction=self._or_default(transaction))
 
     def cancel(self, id: str, *, running: bool = False, transaction: object = None) -> Any:

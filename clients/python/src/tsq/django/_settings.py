@@ -16,7 +16,7 @@ from ._advice import FOR_OPTIONS, FOR_SCHEDULES, Advice, advice_for
 from ._job_options import options_of
 from ._running import check_arguments, find_task, placement_of
 
-_CONNECTION_OPTIONS = ("url", "secret", "tls", "lease", "enqueue_timeout")
+_CONNECTION_OPTIONS = ("url", "secret", "tls", "lease", "enqueue_timeout", "tracing")
 _DECLARED_OPTIONS = (
     "channel",
     "attempts",

@@ -30,3 +30,15 @@ TASKS = {
         **json.loads(os.environ.get("SHOP_ENTRY", "{}")),
     }
 }
+if "SHOP_TRACING" in os.environ:
+    from opentelemetry.sdk.trace import TracerProvider, export
+
+    import tsq.otel
+
+    provider = TracerProvider()
+    exporter = export.ConsoleSpanExporter(
+        formatter=lambda span: f"span {span.name} in {span.context.trace_id}\n"
+    )
+    provider.add_span_processor(export.SimpleSpanProcessor(exporter))
+    tracing = tsq.otel.tracing(parent=True, tracer_provider=provider)
+    TASKS["default"]["OPTIONS"]["tracing"] = tracing

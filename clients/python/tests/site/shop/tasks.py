@@ -12,7 +12,7 @@ from django.core.cache import caches
 from django.db import connection, transaction
 
 from tsq import Postpone
-from tsq.django import current_job, job_options
+from tsq.django import child, current_job, job_options  # noqa: F401
 
 if "django_tasks" in settings.INSTALLED_APPS:
     from django_tasks import default_task_backend, signals, task
@@ -200,3 +200,8 @@ def answer(value):
             current_job().update_progress("committing")
             time.sleep(60)
     return value
+
+
+@task
+def merge():
+    return [one.result or one.state for one in backend.queue().children_of(current_job().id)]

@@ -38,15 +38,22 @@ export async function* harEntries(pieces: AsyncIterable<Buffer>): AsyncGenerator
         if (++depth === LOG_DEPTH + 2) from = at
       } else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) {
         if (--depth !== LOG_DEPTH + 1 || !isInEntries) continue
-        entries.push(Buffer.concat([...begun, piece.subarray(from, at + 1)]))
+        begun.push(piece.subarray(from, at + 1))
+        entries.push(Buffer.concat(begun, checkedBytes(begun)))
         begun = []
       }
     }
     if (isInEntries && depth > LOG_DEPTH + 1) begun.push(piece.subarray(from))
-    if (begun.reduce((sum, { length }) => sum + length, 0) > MAX_ENTRY_BYTES)
-      throw new Error('a HAR entry is longer than 256 MiB')
+    checkedBytes(begun)
     yield entries
   }
   if (depth !== 0 || isInString) throw new Error('the HAR file is cut short, or is not valid JSON')
   if (!hasEntries) throw new Error('the HAR file has no "log.entries"')
+}
+
+/** The size of an entry so far. @throws {Error} beyond the limit */
+function checkedBytes(pieces: readonly Buffer[]): number {
+  const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
+  if (bytes > MAX_ENTRY_BYTES) throw new Error('a HAR entry is longer than 256 MiB')
+  return bytes
 }

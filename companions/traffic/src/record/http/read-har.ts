@@ -1,6 +1,6 @@
 // Reads an HTTP Archive, as browsers export it and as har.ts writes it.
 
-import { CappedMap } from '@tsq/daemon'
+import { CappedMap, decodeText } from '@tsq/daemon'
 import { isJsonObject } from '@tsq/daemon/json'
 
 import { percentEncoded } from '../../fields/field.ts'
@@ -47,7 +47,7 @@ export async function* readHar(
   const read = (bytes: Buffer): Exchange[] => {
     count += 1
     try {
-      const exchange = exchangeOf(objectOf(JSON.parse(bytes.toString())), connections)
+      const exchange = exchangeOf(objectOf(JSON.parse(decodeText(bytes, 'it'))), connections)
       if (exchange === undefined) skipped += 1
       else if (hosts.size < MAX_HOSTS) hosts.add(exchange.connection.server)
       return exchange === undefined ? [] : [exchange]

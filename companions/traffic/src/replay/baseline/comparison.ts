@@ -1,5 +1,5 @@
 // `--baseline`: compares each target's response with the baseline's.
-// docs/dev/traffic.md#comparing-with-a-baseline has the rules.
+// companions/traffic/design.md#comparing-with-a-baseline has the rules.
 //
 // The baseline's exchange takes the place of the recorded one, both for the comparer and for a
 // correlator that pairs the baseline's generated values with the target's. Another run of the
@@ -174,6 +174,7 @@ export class BaselineComparison {
       const left = noise.subtract(route, found, otherRun, {
         ...texts,
         slackMs: MIN_SLACK_MS + this.#apartMs,
+        nowMs: Date.parse(headerOf(reply.headers, 'date') ?? '') || Date.now(),
         ageMs: second ? 0 : Date.now() - exchange.request.beganAt / 1_000,
       })
       return isBodySecret(exchange) ? left.map(withoutBody) : left

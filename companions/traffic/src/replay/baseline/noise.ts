@@ -1,4 +1,4 @@
-// What differs between two runs of the unchanged version is noise. docs/dev/traffic.md#noise has the rules.
+// What differs between two runs of the unchanged version is noise. companions/traffic/design.md#noise has the rules.
 //
 // In the differences here, `recorded` is the baseline's value. The other run is a second baseline,
 // or the recording. The recording also differs by data that has changed since the snapshot, so what
@@ -17,6 +17,7 @@ import {
   withReplayed,
 } from '../compare/difference.ts'
 import { Constants } from './constants.ts'
+import { withoutCurrentTimes } from './current-times.ts'
 import {
   isCutOff,
   isGenerated,
@@ -47,6 +48,8 @@ export interface Circumstances {
   readonly inRecording: (text: string) => boolean
   /** How far apart two servers' times for one event can be. */
   readonly slackMs: number
+  /** When the baseline has answered, by its own clock. */
+  readonly nowMs: number
   /** How much earlier the other run was. */
   readonly ageMs: number
 }
@@ -170,7 +173,13 @@ export class Noise {
       return isSecretName(given.group) ? undefined : this.#explained(given)
     }
     const timed = this.#withoutClock(given.evidence!, other, circumstances)
-    const one = withReplayed(given, withoutGenerated(recorded, timed.replayed, circumstances))
+    const untimed = withoutCurrentTimes(
+      recorded,
+      timed.replayed,
+      circumstances,
+      circumstances.inRecording,
+    )
+    const one = withReplayed(given, withoutGenerated(recorded, untimed, circumstances))
     const evidence = one.evidence!
     if (evidence.replayed === recorded) return undefined
     if (timed.hasMoved) return reported(one)

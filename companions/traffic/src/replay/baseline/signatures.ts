@@ -43,9 +43,7 @@ export function withSignatures(
 /** The header and the claims of a JSON Web Token, or the rest of a signed query. */
 function signedBy({ kind, name, value, owner }: Field): string | undefined {
   const [, header, payload] = JWT.exec(value) ?? []
-  // `timesIn` finds no time directly after a colon.
-  if (payload !== undefined)
-    return header + Buffer.from(payload, 'base64url').toString().replaceAll('":', '": ')
+  if (payload !== undefined) return header + Buffer.from(payload, 'base64url').toString()
   if (kind !== 'query' || value.length < MIN_SIGNATURE_CHARS || !SIGNATURE_NAME.test(name))
     return undefined
   const others = owner?.split('&').filter((one) => !one.startsWith(`${name}=`))

@@ -1,23 +1,25 @@
 // Finds the times in a text, so that they are compared by their distance.
 
+import { unescaped } from './escapes.ts'
+
 const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ')
 const MONTH = `(?<name>${MONTHS.join('|')})[a-z]{0,6}\\.?`
 const CLOCK =
   '(?:(?<hour>\\d\\d?)(?=:\\d\\d| ?[ap]\\.?m\\b)(?::(?<minute>\\d\\d)(?::(?<second>\\d\\d(?:[.,]\\d{1,9})?))?)?' +
   '(?:\\s?(?<half>[ap])\\.?m\\b\\.?)?|(?<word>noon|midnight))(?<zone>Z| ?[+-]\\d\\d:?\\d\\d| (?:GMT|UTC))?'
-const THEN_CLOCK = `(?:(?<joint>T|,? (?:at )?)${CLOCK})?`
+const THEN_CLOCK = `(?:(?<joint>T|[+_:]|,? (?:at )?)${CLOCK})?`
 const WEEKDAY = '(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]{0,6},? )?'
 /** The longer forms come first. With slashes and the year last, the month is taken to be first. */
 const FORMS = [
-  `(?<year>\\d{4})[-/](?<month>\\d\\d)[-/](?<day>\\d\\d)${THEN_CLOCK}`,
-  `${WEEKDAY}(?<day>\\d\\d?)\\.?[ -]${MONTH}[ -](?<year>\\d{4})${THEN_CLOCK}`,
+  `(?<year>\\d{4})[-/.](?<month>\\d\\d)[-/.](?<day>\\d\\d)${THEN_CLOCK}`,
+  `${WEEKDAY}(?<day>\\d\\d?)\\.?[ +/-]${MONTH}[ +/-](?<year>\\d{4})${THEN_CLOCK}`,
   `${WEEKDAY}${MONTH} (?<day>\\d\\d?),? (?<year>\\d{4})${THEN_CLOCK}`,
   `(?<day>\\d\\d?)\\.(?<month>\\d\\d?)\\.(?<year>\\d{4})${THEN_CLOCK}`,
   `(?<month>\\d\\d?)/(?<day>\\d\\d?)/(?<year>\\d{4})${THEN_CLOCK}`,
   '(?<year>20\\d\\d)(?<month>\\d\\d)(?<day>\\d\\d)T(?<hour>\\d\\d)(?<minute>\\d\\d)(?<second>\\d\\d)(?<zone>Z)?',
   '(?<epoch>[12]\\d{9})(?:(?<digits>(?:\\d{3}){1,3})|\\.\\d{1,9})?',
   `(?=\\d\\d?:\\d\\d)${CLOCK}`,
-].map((form) => new RegExp(`(?<![a-z\\d.:])${form}(?![a-z\\d])`, 'gi'))
+].map((form) => new RegExp(`(?<![a-z\\d.]|\\d:)${form}(?![a-z\\d])`, 'gi'))
 const MAX_TEXT_CHARS = 1 << 20
 
 export interface Time {
@@ -33,16 +35,20 @@ export interface Time {
   readonly stepMs: number
 }
 
-/** In the order of the text. */
-export function timesIn(text: string): Time[] {
-  if (text.length > MAX_TEXT_CHARS || !/\d{4}|\d:\d\d/.test(text)) return []
+/** In the order of the text. A time may be escaped, as in a link. */
+export function timesIn(original: string): Time[] {
+  if (original.length > MAX_TEXT_CHARS) return []
+  const { text, origin } = unescaped(original)
+  if (!/\d{4}|\d:\d\d/.test(text)) return []
   const times: Time[] = []
   let rest = text
   for (const [i, pattern] of FORMS.entries()) {
     for (const match of rest.matchAll(pattern)) times.push(timeOf(match, i))
     rest = rest.replace(pattern, (all) => '\0'.repeat(all.length))
   }
-  return times.toSorted((one, other) => one.from - other.from)
+  return times
+    .map((time) => ({ ...time, from: origin(time.from), to: origin(time.to) }))
+    .toSorted((one, other) => one.from - other.from)
 }
 
 function timeOf({ 0: all, index: from, groups = {} }: RegExpExecArray, kind: number): Time {

@@ -253,10 +253,7 @@ export class Comparer {
     const recorded = decodedBody(response)
     if (recorded === undefined) {
       if (!isCut && reply.body.equals(response.body)) return []
-      const coding = headerOf(response.headers, 'content-encoding')!
-      return omit(
-        `${source} cannot be decompressed${/zstd/.test(coding) ? ' (zstd needs Node 22.15)' : ''}`,
-      )
+      return omit(`${source} cannot be decompressed`)
     }
     if (response.masked.includes(MASKED_BODY) && recorded.toString() === MASK)
       return omit('the recorded one is masked')
@@ -321,7 +318,7 @@ export class Comparer {
         value === undefined ? ABSENT : this.concealer.json(path, value, document)
       const onOrder = (path: readonly Step[], one: unknown, other: unknown): void => {
         // A rule for all elements of a list covers their order.
-        if (found.size === MAX_PLACES || this.ignored.covers(route, [...path, -1])) return
+        if (found.size > MAX_PLACES || this.ignored.covers(route, [...path, -1])) return
         const key = pathText(path, true) + suffix
         const [before, after] = [shown(path, one, recorded[i]), shown(path, other, replayed[i])]
         const group = `the order of ${pathText(path, false)}`
@@ -330,7 +327,7 @@ export class Comparer {
       findDifferences(recorded[i], replayed[i], {
         onOrder: this.#hasBaseline ? onOrder : undefined,
         onDifference: (path, one, other, otherPath) => {
-          if (found.size === MAX_PLACES || isEquivalent(path, one, other)) return
+          if (found.size > MAX_PLACES || isEquivalent(path, one, other)) return
           if (this.ignored.covers(route, path, other === undefined)) {
             this.#noteIgnored(route, path, one, other)
             return
@@ -351,7 +348,7 @@ export class Comparer {
         },
       })
     }
-    if (found.size === MAX_PLACES) found.set('', TOO_MANY)
+    if (found.size > MAX_PLACES) found.set('', TOO_MANY)
     if (recorded.length === replayed.length || this.ignored.covers(route, []))
       return [...found.values()]
     return [

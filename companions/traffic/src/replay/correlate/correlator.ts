@@ -1,4 +1,4 @@
-// `--correlate`: follows the state of one target. docs/dev/traffic.md#correlation has the rules and their reasons.
+// `--correlate`: follows the state of one target. companions/traffic/design.md#correlation has the rules and their reasons.
 //
 // A request goes through three steps. `plan`, in recorded order, looks up the values that it carries and notes those
 // that its recorded response gives. `request` replaces the former, once the responses that give them have arrived.
@@ -21,6 +21,7 @@ import { isInArray, type Key, keyOfToken, Keys } from './keys.ts'
 import { LinkTokens } from './link-tokens.ts'
 import { LinkCandidates } from './links.ts'
 import { recordedFieldsOf, withMaskedFields, withoutMaskedFields } from './masked.ts'
+import { isTimeBound, msOf } from './sync-times.ts'
 import type { CorrelationTally } from './tally.ts'
 import { tokensIn, translated } from './translation.ts'
 
@@ -90,6 +91,8 @@ export class Correlator {
   readonly #setByLogins = new RecentMap<true>(LOGIN_LABELS_BYTES)
   readonly #hasBaseline: boolean
   #count = 0
+  /** When the first request was recorded. */
+  #firstMs = Infinity
 
   /** @param isSupplied whether a flag gives the value of a request's field */
   constructor(
@@ -104,6 +107,7 @@ export class Correlator {
 
   plan(plan: Plan): Step {
     const { request, response } = plan.exchange
+    this.#firstMs = Math.min(this.#firstMs, request.beganAt / 1_000)
     const keys = new Keys(pathOf(request), plan.route, this.#tally.links)
     const step: Values = {
       number: this.#count++,
@@ -152,6 +156,7 @@ export class Correlator {
     const { request } = plan.exchange
     const fingerprints = new Map(request.fingerprints)
     const [replaced, missing] = [new Set<string>(), new Set<string>()]
+    const unfollowed = new Map<string, string | undefined>()
     const edited = editMessage(withMaskedFields(request), (field) => {
       const refused = credentials.refusedValueOf(field)
       if (refused !== undefined) return refused
@@ -166,6 +171,13 @@ export class Correlator {
       const rule =
         value === undefined && !isGiven ? this.#candidates.ruleFor(field, plan.route) : undefined
       if (rule !== undefined) suggestions.add(rule)
+      // A time from before the recording refers to the snapshot, which every server has.
+      if (value === undefined && !isGiven && isTimeBound(field)) {
+        const isRecent =
+          msOf(field) > this.#firstMs - 1_000 && msOf(field) <= request.beganAt / 1_000
+        if (rule !== undefined || isRecent)
+          unfollowed.set(`${labelOf(field)} of ${plan.route}`, rule)
+      }
       if (value !== undefined || bindings.some(({ current }) => current !== undefined)) return value
       if (bindings.length > 0) missing.add(bindings[0]!.label)
       else if (field.value === MASK && !(hasLogin && field.kind === 'header'))
@@ -173,6 +185,7 @@ export class Correlator {
       return undefined
     })
     this.#tally.addRequest(replaced, missing)
+    for (const [label, rule] of unfollowed) this.#tally.addUnfollowed(label, rule)
     this.#tally.withheld += Number(credentials.isWithheld)
     return withoutMaskedFields(edited)
   }

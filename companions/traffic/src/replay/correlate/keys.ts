@@ -8,6 +8,7 @@ import { isDistinctive, isIdLike, isSecret, isUrl, snakeCase } from '../../field
 import { MASK } from '../../fields/redaction.ts'
 import { valueOf } from '../../http/fingerprints.ts'
 import type { Link } from './links.ts'
+import { isPrecise, isTime as isTimeField, isTimeBound } from './sync-times.ts'
 
 const ID_NAME = /^_?(?:(.+)_)?(?:ids?|pk|uuid|guid|slug|ref|number)$|^_?selected(?:_action)?$/
 const OWN_ID = /^_?(?:id|pk)$/i
@@ -32,10 +33,9 @@ const VALIDATORS: Readonly<Record<string, string>> = {
 /** A GraphQL operation, such as `createNote`, is named after its result. */
 const OPERATION =
   /^(?:(create|add|insert|new)|update|edit|save|upsert|delete|remove|get|list|all|my)_(?=.)/
-const TIME = /^(?:\d{10}(?:\d{3}|\.\d+)?$|\d{4}-?\d\d-?\d\d[T ]\d)/
 const TIME_IN_QUERY = /=(?:\d{10}(?:\d{3}|\.\d+)?(?:&|$)|\d{4}-?\d\d-?\d\dT\d)/
-/** A time that clients send back as an optimistic lock. */
-const LOCK = /updated|modified/i
+/** A time that clients send back, as an optimistic lock or to get the changes since then. */
+const LOCK = /updated|modified|changed|sync|cursor|since|server_?time/i
 const MAX_QUERY_CHARS = 1_024
 const MAX_HIDDEN_CHARS = 256 << 10
 
@@ -99,7 +99,7 @@ export class Keys {
   of(field: Field, fingerprint?: string): Key[] {
     const guessed = this.#guessed(field, fingerprint)
     const { kind, name, value, owner } = field
-    const isTime = TIME.test(value)
+    const isTime = isTimeField(field)
     const isSignature = kind === 'query' && isDistinctive(value) && TIME_IN_QUERY.test(owner ?? '')
     const isLinkable = this.#links.length > 0 || isTime || isSignature
     if (!isLinkable || value === '' || value === MASK) return guessed
@@ -108,16 +108,21 @@ export class Keys {
       return isSource || isUse ? this.#linked(`link ${i}`, field, 'rule', !isSource) : []
     })
     if (linked.length > 0 || !(isTime || isSignature)) return [...linked, ...guessed]
+    // The latest write that has given this time decides, whichever row it belongs to.
+    const bound: Key[] =
+      isTimeBound(field) && isPrecise(field)
+        ? [{ text: `time  ${value}`, kind: 'short', isWeak: true, link: 'time' }]
+        : []
     if (kind === 'query') {
       // As with the expiry of a signed link, the rest of the URL shows that it is the same value.
       const text = `time ${name} ${this.#pathOf(field.action)} ${(owner ?? value).slice(0, MAX_QUERY_CHARS)} ${value}`
       const key: Key = { text, kind: 'renewed', link: 'time' }
       // Two responses can have one link in the recording and two on the target. Both parts must come from the same one.
-      return isTime ? [...guessed, key] : [key, ...guessed]
+      return isTime ? [...guessed, key, ...bound] : [key, ...guessed]
     }
     return kind === 'json' && LOCK.test(name)
       ? [...guessed, ...this.#linked('time', field, 'time', false)]
-      : guessed
+      : [...guessed, ...bound]
   }
 
   /** Two rows can have one version or time in the recording, and different ones on the target. */

@@ -26,6 +26,9 @@ export class CorrelationTally {
   /** Masked values that no response gave, by the field that carries them. */
   readonly #unknown = new Map<string, number>()
   readonly #withoutFingerprint = new Map<string, number>()
+  /** Times that limit what a request returns and were sent as recorded, and the `--link` that follows each. */
+  readonly #unfollowed = new Map<string, number>()
+  readonly #rules = new Map<string, string>()
 
   /** @param links the values of `--link` */
   constructor(links: readonly string[] = []) {
@@ -46,6 +49,12 @@ export class CorrelationTally {
     else if (/^header (?:cookie|authorization)$/.test(label)) add(this.#withoutFingerprint, label)
   }
 
+  addUnfollowed(label: string, rule: string | undefined): void {
+    add(this.#unfollowed, label)
+    if (rule !== undefined && this.#unfollowed.has(label) && !this.#rules.has(label))
+      this.#rules.set(detached(label), detached(rule))
+  }
+
   get lines(): string[] {
     const labels = new Set([...this.#values.keys(), ...this.#replaced.keys()])
     const correlated = [...labels].map((label) => {
@@ -57,6 +66,11 @@ export class CorrelationTally {
       ...list(this.#missing, "because the target's response lacked it"),
       ...list(this.#unknown, 'because it is masked and no replayed response gave it'),
       ...list(this.#withoutFingerprint, 'because it is masked without a fingerprint'),
+      ...[...this.#unfollowed].map(([label, count]) => {
+        const rule = this.#rules.get(label)
+        const advice = rule === undefined ? '' : `; --link='${rule}' follows it`
+        return `not correlated, so the rows that this time selects were not tested: ${label} in ${counted(count, 'request')}${advice}`
+      }),
       ...this.links.flatMap(({ text, hasSource, hasUse }) =>
         hasSource && hasUse
           ? []

@@ -1,7 +1,6 @@
 // `--set-field` and `--credentials`: values that the user supplies for the fields of requests.
 
-import { readFileSync } from 'node:fs'
-
+import { readTextFile } from '@tsq/daemon'
 import { isJsonObject, isLosslessNumber, parseJson } from '@tsq/daemon/json'
 
 import { editMessage, fieldsOf } from '../../fields/editor.ts'
@@ -205,8 +204,7 @@ function readAccounts(file: string): Account[] {
   }
   let text = ''
   try {
-    const bytes = readFileSync(file)
-    text = new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8', { fatal: true }).decode(bytes)
+    text = readTextFile(file)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     fail(code === 'ENOENT' ? 'no such file' : message)

@@ -157,8 +157,11 @@ export function namesOf(account: Account): string[] {
   )
 }
 
+/** An account may also have a PIN or an old password, and the order of its keys means nothing. */
 export function passwordOf(account: Account): string | undefined {
-  return [...account].find(([name]) => isPasswordName(name))?.[1]
+  const secrets = [...account].filter(([name]) => isPasswordName(name))
+  const named = (pattern: RegExp) => secrets.find(([name]) => pattern.test(name))
+  return (named(/^password$/i) ?? named(/pass|pw/i) ?? secrets[0])?.[1]
 }
 
 function basicOf(account: Account, user: string): string | undefined {

@@ -1,5 +1,7 @@
 // What the sources of publishes and of exchanges share: their files and captures, and what is missing from them.
 
+import { isMarkedUtf16, TextError } from '@tsq/daemon'
+
 import { CaptureError } from '../../capture/capture-error.ts'
 import { MissingProgramError } from '../../capture/decompress.ts'
 import { Input } from '../../capture/input.ts'
@@ -128,6 +130,8 @@ export abstract class InputSource<C extends Capture> implements AsyncDisposable 
     const empty: Input[] = []
     for (const [index, input] of this.inputs.entries()) {
       const start = await this.#startOf(input)
+      // Lines are split at a byte, and a recording may be too large to convert in memory.
+      if (isMarkedUtf16(start)) throw new TextError(input.path)
       if (start.length === 0) empty.push(input)
       else if (isStored(start)) files.push({ input, start, index })
       else captures.push(input)

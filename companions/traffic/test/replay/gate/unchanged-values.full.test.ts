@@ -44,9 +44,9 @@ const otherResponse = fc
 const values = withDefaults(replayOptions, { isCorrelated: true })
 const options = { comparedHeaders: ['all'], comparedBodies: 'all', ignoredPaths: [] } as const
 
-test('any response equals itself, also after each value of its JSON is replaced by itself', () => {
+test('any response equals itself, also after each value of its JSON is replaced by itself', async () => {
   const responses = fc.oneof(jsonResponse, otherResponse)
-  fc.assert(
+  await fc.assert(
     fc.property(responses, fc.constantFrom('', 'http://old'), (response, baseline) => {
       const given = exchange('PUT /orders/1', 0, { response })
       const edited = editMessage(given.response!, ({ type, value }) =>

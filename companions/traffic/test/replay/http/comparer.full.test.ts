@@ -62,9 +62,9 @@ test('paths are ignored as people write them', () => {
   for (const path of ['', 'a[', 'a.', 'a,', 'GET /a']) assert.ok(ignoredPathProblem(path), path)
 })
 
-test('different values are reported, and ignoring the reported paths hides them', () => {
+test('different values are reported, and ignoring the reported paths hides them', async () => {
   const json = fc.jsonValue({ maxDepth: 2 }).map((value) => JSON.stringify({ value }))
-  fc.assert(
+  await fc.assert(
     fc.property(json, json, (one, other) => {
       const groups = compare({ body: one }, { body: Buffer.from(other) }).map(({ group }) => group)
       fc.pre(!groups.some((group) => group.endsWith('…')))

@@ -38,6 +38,7 @@ function judged(hasSecondBaseline: boolean, requests: object[][]): string[] {
       inOtherRun: has(other!),
       inRecording: has(other!),
       slackMs: 5_000,
+      nowMs: Date.parse('2026-01-31T07:00:36Z'),
       ageMs: 0,
     })
   })

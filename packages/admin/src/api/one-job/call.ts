@@ -3,7 +3,7 @@
 
 import { randomUUID } from 'node:crypto'
 
-import { CALLS_FEATURE, type JobAnswer } from '@tsq/protocol'
+import { CALLS_FEATURE, type JobAnswer, type ScheduleCall } from '@tsq/protocol'
 
 import { JobCaller } from '../../calls/index.ts'
 import { readAs } from '../../responses/fields.ts'
@@ -48,6 +48,21 @@ export async function callJob(
   return answer
 }
 
+/** Like {@link callJob}, for a queue's schedules. A schedule that does not exist is an answer. */
+export async function callAboutSchedules(admin: Admin, call: ScheduleCall): Promise<AnswerOfNode> {
+  const { answer } = await admin[RUNNER].run({ topic: call.topic }, [], async (operation) => {
+    const discovered = await discoverCallable(operation, call.topic)
+    const isChange = call.op === 'schedule' || call.op === 'unschedule'
+    const reply = await callerFor(operation, discovered).ask(
+      isChange ? { ...call, token: randomUUID() } : call,
+    )
+    const warnings = [...discovered.warnings, ...(reply.warnings ?? [])]
+    const found = { ...reply, node: reply.node ?? discovered.addresses[0]!, warnings }
+    return { ...jobResult(found, {}), answer: found }
+  })
+  return answer
+}
+
 /** Puts what an answer says into the form of `Admin`'s results, which the commands print. */
 export function jobResult<T extends object>(
   { node, warnings }: AnswerOfNode,
@@ -63,21 +78,22 @@ async function ask(
 ): Promise<AnswerOfNode> {
   const discovered = await discoverCallable(operation, call.topic)
   const isChosen = mayBeMessageId(call) && discovered.addresses.includes(preferred ?? '')
-  const options = {
-    [TRANSPORT]: {
-      ...operation.transport,
-      discover: () => Promise.resolve(discovered),
-      close() {},
-    },
-    nsqd: isChosen ? preferred : undefined,
-    requestTimeoutMs: REQUEST_TIMEOUT_MS,
-  }
-  const answer = await new JobCaller(options).ask(
-    call.op === 'find' ? call : { ...call, token: randomUUID() },
+  const answer = await callerFor(operation, discovered, isChosen ? preferred : undefined).ask(
+    call.op === 'find' || call.op === 'children' ? call : { ...call, token: randomUUID() },
   )
   // One node cannot rule out that another has the job.
   if (isChosen && !isOwnMessage(answer, call)) return ask(operation, call, undefined)
   return { ...answer, node: answer.job?.node ?? answer.node!, warnings: discovered.warnings }
+}
+
+/** @param nsqd the only node to ask. */
+function callerFor({ transport }: Operation, discovered: Discovered, nsqd?: string): JobCaller {
+  const options = {
+    [TRANSPORT]: { ...transport, discover: () => Promise.resolve(discovered), close() {} },
+    nsqd,
+    requestTimeoutMs: REQUEST_TIMEOUT_MS,
+  }
+  return new JobCaller(options)
 }
 
 /** Discovers the nodes of a topic. One that does not answer job calls counts as failed. */

@@ -1,13 +1,20 @@
 // Words the errors of a call about one job, from the facts in nsqd's answer.
 
-import type { CancelCall, EndedJobCall, FindCall, JobAnswer, PromoteCall } from '@tsq/protocol'
+import type {
+  CancelCall,
+  ChildrenCall,
+  EndedJobCall,
+  FindCall,
+  JobAnswer,
+  PromoteCall,
+} from '@tsq/protocol'
 
 import { MESSAGE_ID } from '../../responses/messages.ts'
 import { AdminError } from '../error.ts'
 import { UNKNOWN_PUBLISH_ID } from '../operations/one-message.ts'
 import { isoOf } from './status.ts'
 
-export type CallById = FindCall | CancelCall | PromoteCall | EndedJobCall
+export type CallById = FindCall | CancelCall | PromoteCall | EndedJobCall | ChildrenCall
 
 /** Rewords the errors that concern the call's id. A topic that keeps no publish ids has no such job. */
 export function explained(error: AdminError, call: CallById): AdminError {

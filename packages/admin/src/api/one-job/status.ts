@@ -71,6 +71,7 @@ function inChannel(job: JobView, channel: string): JobInChannel {
     ...(interruptions !== undefined && { interruptions }),
     ...(state === 'running' && started !== undefined && { startedMs: started }),
     due: isoOf(job.due),
+    ...(state === 'delayed' && job.due === undefined && { children: job.children }),
     client: job.worker,
     why: job.why,
     error: job.error,

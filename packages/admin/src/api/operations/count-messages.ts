@@ -1,5 +1,7 @@
 // Counts a channel's messages by state.
 
+import { readAs } from '../../responses/fields.ts'
+import { COUNTS } from '../../responses/messages.ts'
 import { type Answers, count } from '../../search/index.ts'
 import type { Counts } from '../../search/members.ts'
 import { AdminError } from '../error.ts'
@@ -7,7 +9,7 @@ import type { MessageCounts } from '../job-types.ts'
 import { HttpMembers } from '../members/http-members.ts'
 import { LeaderWatch, outsideGaps } from '../members/leaders.ts'
 import { CHECKED_BY_NSQD } from '../members/topology.ts'
-import { incomplete, type Operation } from '../operation.ts'
+import { incomplete, type OnNode, type Operation } from '../operation.ts'
 import type { AdminResult } from '../types.ts'
 import { listDeadLetters } from './dead-letters.ts'
 import { recordCounts, recordsOn } from './records.ts'
@@ -27,7 +29,8 @@ export async function countMessages(
   }
   const { waiting, deferred, in_flight: inFlight, dead, records, nodes = [] } = total
   const result = operation.result(nodes.map((node) => ({ node })))
-  return { ...result, waiting, deferred, inFlight, dead, ...recordCounts(records) }
+  const parents = total.waiting_for_children && { waitingForChildren: total.waiting_for_children }
+  return { ...result, waiting, deferred, ...parents, inFlight, dead, ...recordCounts(records) }
 }
 
 async function askOneNode(
@@ -71,6 +74,13 @@ async function askEachNode(
   const dead = await listDeadLetters(operation, topic, channel, { limit: 1, maxBytes: 1 })
   const addresses = dead.nodes.map(({ node }) => node)
   const records = await recordsOn(operation, addresses, topic, channel)
+  const deferring = nodes.filter(({ topics }) => topics[0]?.channels[0]?.deferred)
+  const parents = await parentsOn(
+    operation,
+    deferring.map(({ node }) => node),
+    topic,
+    channel,
+  )
   // The list has made a discovery of its own, which may have missed a further node.
   if (!isPartitioned) operation.requireAllNodes()
   const replies = nodes.map(({ node, topics: [own] }) => {
@@ -79,6 +89,7 @@ async function askEachNode(
       // The topic itself has messages while it is paused.
       waiting: (own?.depth ?? 0) + depth,
       deferred,
+      waiting_for_children: parents.find((one) => one.node === node)?.waiting_for_children,
       in_flight: inFlight,
       dead: dead.nodes.find((one) => one.node === node)?.count ?? 0,
       paused: paused || own?.paused === true,
@@ -88,4 +99,16 @@ async function askEachNode(
   })
   // Dead letters and records move with their partition, so its leader must still be the same.
   return { replies, gaps: async () => (isPartitioned ? (await read()).gaps : []) }
+}
+
+/** The statistics do not tell a parent from another deferred message. */
+async function parentsOn(
+  operation: Operation,
+  nodes: readonly string[],
+  topic: string,
+  channel: string,
+): Promise<OnNode<Counts>[]> {
+  const features = await operation.features(nodes)
+  const able = nodes.filter((node) => features.get(node)?.includes('children'))
+  return operation.read(able, '/channel/counts', { topic, channel }, (json) => readAs(COUNTS, json))
 }

@@ -57,7 +57,7 @@ export async function declare(
   const isInUse = mustCheck && hasGuaranteedBacklog(await statsOf(operation, able, topic))
   // A queue that has run without replication has jobs on a node that may not have joined yet.
   const hasRunAlone = Object.values(appliedOn).some((one) => one.startsWith('node.'))
-  const defaults = isInUse || hasRunAlone ? unpartitioned : values.defaults
+  const defaults = values.defaults && (isInUse || hasRunAlone ? unpartitioned : values.defaults)
   const hold = holdForMs !== undefined && { hold_for: `${holdForMs}ms` }
   const declareOn = async (node: string, isReplicated: boolean): Promise<Declared> => {
     const names = scheduling?.get(node)

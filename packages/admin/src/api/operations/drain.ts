@@ -13,6 +13,7 @@ import type { OnNode, Operation } from '../operation.ts'
 import { describeFailures, statsParams, targetParams } from '../transport.ts'
 import type { Drained, DryRunOptions, TotalResult } from '../types.ts'
 import { describeHoldings, holdingsOf } from './holdings.ts'
+import { checkTakesSchedules, moveQueueSchedules } from './move-queue-schedules.ts'
 import { type LocalSchedule, localSchedules, moveSchedule } from './move-schedules.ts'
 import { summaryOf, unfinished } from './stats.ts'
 
@@ -160,6 +161,8 @@ async function plan(
     const isImplied = name.endsWith('.dead') && topic.settings_fingerprint === undefined
     if (!isShared && !isImplied && elsewhere.length === 0)
       moves.push({ what: `topic ${name}`, run: (to) => copyTopic(operation, node, to, topic) })
+    if (!isShared && topic.schedule_count !== undefined)
+      moves.push(scheduleMove(operation, node, name, others))
     const all = await holdingsOf(operation, node, topic)
     // A node that is listed for the topic keeps its own channels, pauses and settings.
     const isOnlyHere = (has: (other: TopicSnapshot) => boolean): boolean =>
@@ -167,6 +170,7 @@ async function plan(
     const left = describeHoldings([
       {
         ...all,
+        hasSchedules: isShared && all.hasSchedules,
         channels: all.channels.filter((one) =>
           isOnlyHere((other) => channelIn(other, one) !== undefined),
         ),
@@ -209,6 +213,26 @@ async function plan(
     }
   }
   return { moves, leftBehind }
+}
+
+/** A queue's schedules go to a node that has the queue, and best to one that has some already. */
+function scheduleMove(
+  operation: Operation,
+  from: string,
+  topic: string,
+  others: readonly NodeState[],
+): Move {
+  const having = others.flatMap(({ node, topics }) =>
+    topics
+      .filter((one) => one.topic_name === topic && one.unlisted !== true)
+      .map(({ schedule_count: count }) => ({ node, count })),
+  )
+  const to = (having.find(({ count }) => count !== undefined) ?? having[0])?.node
+  return {
+    what: `the schedules of queue ${topic}`,
+    run: (successor) => moveQueueSchedules(operation, topic, from, to ?? successor),
+    ...(to !== undefined && { to, check: () => checkTakesSchedules(operation, topic, to) }),
+  }
 }
 
 /** Copies a topic's settings, channels and pauses. Its messages stay, since the drain delivers them. */

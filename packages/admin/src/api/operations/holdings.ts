@@ -17,6 +17,8 @@ export interface Holdings {
   readonly settings: readonly string[]
   readonly hasHistory: boolean
   readonly hasIds: boolean
+  /** Those that the queue stores, on this node. */
+  readonly hasSchedules: boolean
   /** Set if the node has settings and did not show them. */
   readonly isUnknown: boolean
 }
@@ -62,6 +64,7 @@ export async function holdingsOf(
     // By default ids are kept for minutes, which is not worth naming.
     hasIds:
       isOn('track_ids') || (isOn('dedupe_by') && 'dedupe_by' in { ...view!.from, ...view!.own }),
+    hasSchedules: isTopic && topic.schedule_count !== undefined,
     isUnknown: hasSettings && view === undefined,
   }
 }
@@ -72,12 +75,15 @@ export function describeHoldings(all: readonly Holdings[]): string[] {
     const names = [...new Set(all.flatMap((one) => one[field]))].toSorted()
     return names.length === 0 ? [] : [`${what} (${names.join(', ')})`]
   }
-  const flagged = (what: string, field: 'hasHistory' | 'hasIds' | 'isUnknown'): string[] =>
-    all.some((one) => one[field]) ? [what] : []
+  const flagged = (
+    what: string,
+    field: 'hasHistory' | 'hasIds' | 'hasSchedules' | 'isUnknown',
+  ): string[] => (all.some((one) => one[field]) ? [what] : [])
   return [
     ...listed('channels', 'channels'),
     ...listed('pauses', 'pauses'),
     ...listed('settings', 'settings'),
+    ...flagged("the queue's schedules", 'hasSchedules'),
     ...flagged('history', 'hasHistory'),
     ...flagged('ids for deduplication', 'hasIds'),
     ...flagged('any settings, which could not be read', 'isUnknown'),

@@ -309,7 +309,7 @@ async function isRegistered(
   const found = await operation.read(
     operation.transport.lookupds,
     channel === undefined ? '/topics' : '/channels',
-    { topic },
+    channel === undefined ? {} : { topic },
     (json) => ({
       names: channel === undefined ? readAs(TOPICS, json).topics : readAs(CHANNELS, json).channels,
     }),

@@ -177,6 +177,7 @@ function messageOf(
     timestampNs: message.timestamp_ns,
     attempts: Number(ofEnd('attempts')) || (hasEnded ? 0 : message.attempts),
     due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
+    ...(message.children && { children: message.children }),
     client: ofEnd('by') ?? (message.client || undefined),
     why: ofEnd('why'),
     ...(interruptions > 0 && { interruptions }),

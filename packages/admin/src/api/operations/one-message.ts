@@ -251,6 +251,7 @@ function inChannel(found: MessageInChannelBody): MessageInChannel {
     ...(found.interruptions !== undefined && { interruptions: found.interruptions }),
     ...(found.started !== undefined && { startedMs: found.started }),
     due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
+    ...(found.children && { children: found.children }),
     client: found.client || undefined,
     why: found.why || undefined,
     error: found.error || undefined,

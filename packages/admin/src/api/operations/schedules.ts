@@ -327,6 +327,7 @@ function scheduleOf(
     maxMissed: schedule.max_missed || undefined,
     paused,
     configured,
+    ...(schedule.declared && { declared: true }),
     replicated: isCluster,
     owner: isCluster ? schedule.owner || undefined : node,
     next: schedule.next,

@@ -16,6 +16,7 @@ import {
   notChecked,
   waitText,
 } from '../finding.ts'
+import { sharedNamesOf } from '../members.ts'
 import { flappingFindings } from './flapping.ts'
 import { type Diagnosed, hostOf, type Link, linksOf } from './links.ts'
 
@@ -41,7 +42,12 @@ const isTurnedAway = ({ result }: Link): boolean =>
 
 /** @param nodes the nodes that responded. */
 export function verdictOf(nodes: readonly Diagnosed[]): FaultDiagnosis {
-  const tested = linksOf(nodes)
+  // NATS refuses the routes of a second server with the same name, which says nothing about the network.
+  const shared = sharedNamesOf(nodes).map(({ name }) => name)
+  const isShared = (server = ''): boolean => shared.includes(server)
+  const tested = linksOf(nodes).filter(
+    ({ from, to }) => from.kind !== 'nats' || !(isShared(from.server) || isShared(to.server)),
+  )
   const slow = slowNodesOf(nodes)
   const answered = tested.filter((one) => one.to.kind === 'nsqd' && isAnswered(one))
   const witnesses = new Map<string, string[]>()

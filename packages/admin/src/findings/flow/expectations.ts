@@ -15,7 +15,10 @@ import {
   type TopicFinding,
 } from './observed.ts'
 
-/** With these, messages wait although nothing fails. The setting says for how long they may. */
+/**
+ * With these, messages wait although nothing fails. The setting says for how long they may. The reasons of
+ * ORDER_BOTTLENECK are absent, because they name a setting that does not suit the consumer, however long messages may wait.
+ */
 const PLAIN_WAITS: ReadonlySet<string> = new Set<StallReason>([
   'no_channel',
   'no_consumer',
@@ -26,8 +29,6 @@ const PLAIN_WAITS: ReadonlySet<string> = new Set<StallReason>([
   'busy',
   'busy_key',
   'falling_behind',
-  'batching',
-  'one_per_key',
 ])
 
 export class Expectations {

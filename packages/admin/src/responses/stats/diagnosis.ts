@@ -1,6 +1,6 @@
 // What a replicated node finds when it tests its connections and disks.
 
-import { address, choice, integer, list, object, text, type TypeOf } from '../fields.ts'
+import { address, boolean, choice, integer, list, object, text, type TypeOf } from '../fields.ts'
 
 /** From this round trip on, a link counts as slow. Clusters that span a continent stay below it. */
 export const SLOW_LINK_MS = 250
@@ -32,7 +32,12 @@ const ip = text('What the name resolved to.')
 
 const SERVER_LINK = object(
   { address: address(), ...outcome },
-  { name: text("The server's name, if it answered."), ip, ...details },
+  {
+    name: text("The server's name, if it answered."),
+    id: text('What tells the running server from another one with the same name.'),
+    ip,
+    ...details,
+  },
 )
 const ROUTE_LINK = object({ from: address(), to: address(), ...outcome }, details)
 const NODE_LINK = object(
@@ -54,6 +59,20 @@ const CATCH_UP = object(
     description:
       'Whether NATS has three current replicas of every stream of the cluster. `behind` names the servers that are down or still copying, and `error` gives any other reason to doubt it.',
   },
+)
+
+const MEMBERS = object(
+  {
+    count: integer('How many servers NATS counts for its majority.'),
+    absent: list(
+      text(),
+      'Those that do not run, by name, or by peer ID if NATS no longer knows the name.',
+      MAX_TESTED.nodes,
+    ),
+    from_leader: boolean('Whether their leader has said so. The others learn of a loss only late.'),
+  },
+  {},
+  { description: "NATS's members, as a monitored server reports them." },
 )
 
 export const DIAGNOSIS = object(
@@ -83,6 +102,7 @@ export const DIAGNOSIS = object(
   {
     took_ms: integer('How long the tests took. A result can be this much older than `age_ms`.'),
     catch_up: CATCH_UP,
+    members: MEMBERS,
     disk_ms: integer('How long three synced writes to the data path took at least.'),
     probations: list(
       PROBATION,
@@ -103,6 +123,7 @@ export const DIAGNOSIS = object(
 
 export type Diagnosis = TypeOf<typeof DIAGNOSIS>
 export type CatchUp = TypeOf<typeof CATCH_UP>
+export type Members = TypeOf<typeof MEMBERS>
 export type ServerLink = TypeOf<typeof SERVER_LINK>
 export type RouteLink = TypeOf<typeof ROUTE_LINK>
 export type NodeLink = TypeOf<typeof NODE_LINK>

@@ -49,7 +49,7 @@ export {
   STUCK_DISK_MS,
   UNNAMED_SERVER,
 } from './diagnosis.ts'
-export type { CatchUp, Diagnosis, LinkOutcome, NodeLink, ServerLink } from './diagnosis.ts'
+export type { CatchUp, Diagnosis, LinkOutcome, Members, NodeLink, ServerLink } from './diagnosis.ts'
 export type {
   ConnectionRefusalReason,
   DenialCode,
@@ -124,6 +124,10 @@ const NODE = object(
     deleted_channels: list(
       text(),
       'The last 100 durable channels that were deleted since the start, as `topic/channel`.',
+    ),
+    foreign_channels: list(
+      text(),
+      'The channels that `--host-channel` gives only to other hosts, as `topic/channel`.',
     ),
     deleted_topics: list(
       text(),
@@ -205,7 +209,10 @@ const MEMORY = object(
   { description: 'Heap statistics, under the field names that NSQ uses.' },
 )
 
-const FAILING_SCHEDULE = object({ name: name(), topic: name(), error: text() })
+const FAILING_SCHEDULE = object(
+  { name: name(), topic: name(), error: text() },
+  { of_queue: boolean() },
+)
 
 const STATS = object(
   {
@@ -229,7 +236,7 @@ const STATS = object(
     ),
     failing_schedules: list(
       FAILING_SCHEDULE,
-      'Up to 100 schedules that cannot publish, each with `name`, `topic` and `error`.',
+      'Up to 100 schedules that cannot publish, each with `name`, `topic` and `error`. An entry with `of_queue` stands for the schedules that a queue stores, and has the name of the queue.',
       MAX_ITEMS,
     ),
     ...scoped,

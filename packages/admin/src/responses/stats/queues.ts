@@ -250,6 +250,7 @@ export const TOPIC = object(
       text(),
       "A hash of each setting's value, as `name=hash` or `channel/name=hash`, to find the settings in which nodes differ.",
     ),
+    schedule_count: integer("How many of the queue's own schedules this node has."),
     only_scheduled: boolean(
       "True if the node serves the log of a local or replicated topic's schedules, and has no other pending messages of it.",
     ),

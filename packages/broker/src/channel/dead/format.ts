@@ -2,6 +2,7 @@
 
 import {
   addedMsOf,
+  CHILD_HEADER,
   extensionBytesAt,
   frameBytesAt,
   headerEntries,
@@ -15,7 +16,7 @@ import {
 
 import type { Failure } from '../responses/failures.ts'
 import { EXACT_TO_MS, publishedMsAt } from '../../log/reading/frame-time.ts'
-import { isRepeatHeader, isWithinHeaderLimits, MAX_ERROR_LENGTH } from '../../base/repeats.ts'
+import { isRepeatHeader, isWithinHeaderLimits, shortError } from '../../base/repeats.ts'
 
 /** What a dead letter says of its message's runs, with `keep_finished`. */
 export interface Runs {
@@ -45,6 +46,9 @@ export interface FailureDetails {
 
 /** The prefix of the headers that only dead letters have. */
 const DEAD_HEADER_PREFIX = '##dead_'
+
+const CHILD = new HeaderFinder(CHILD_HEADER)
+const ID = new HeaderFinder('##id')
 
 export const ADDED = new HeaderFinder('##added')
 
@@ -94,15 +98,22 @@ export interface Message {
 /** Rebuilds the original message from the dead letter at `start`, without its original delay. */
 export function readMessage(frames: Buffer, start: number, hasHeaders: boolean): Message {
   const failure = failureHeadersOf(frames, start, hasHeaders)
+  // A child goes by its first message id, by which its parent must find the retry too.
+  const isChild = hasHeaders && CHILD.findInFrame(frames, start) && !ID.findInFrame(frames, start)
+  const firstId = isChild ? failure.get('id')?.slice(0, MESSAGE_ID_BYTES) : undefined
+  const id = firstId === undefined ? {} : { '##id': firstId }
   // Only the dead letters of a channel with `keep_finished` have this header.
   if (failure.has('added')) {
-    const error = failure.get('error')?.slice(0, MAX_ERROR_LENGTH)
-    const marks = { '##repeat': 'retry', ...(error !== undefined && { '##repeat_error': error }) }
+    const error = failure.get('error')
+    const marks = {
+      '##repeat': 'retry',
+      ...(error !== undefined && { '##repeat_error': shortError(error) }),
+    }
     const isLeftOut = (name: string): boolean => isDeadLetterHeader(name) || isRepeatHeader(name)
-    const marked = changeHeaders(frames, start, true, isLeftOut, marks)
+    const marked = changeHeaders(frames, start, true, isLeftOut, { ...marks, ...id })
     if (isWithinHeaderLimits(marked)) return { bytes: marked, hasHeaders: true }
   }
-  const bytes = changeHeaders(frames, start, hasHeaders, isDeadLetterHeader, {})
+  const bytes = changeHeaders(frames, start, hasHeaders, isDeadLetterHeader, id)
   const body = HEADERS_LENGTH_BYTES + bytes.readUInt16BE(0)
   // The headers are `{}`. Omitting them keeps the topic in the format without headers.
   if (body === HEADERS_LENGTH_BYTES + 2) return { bytes: bytes.subarray(body), hasHeaders: false }

@@ -157,10 +157,13 @@ export class Expiry {
   /**
    * Skips whole expired segments, so that a channel without consumers frees its disk space.
    * Per-message TTLs are checked only at delivery.
+   *
+   * @param keptFromMs the messages that were published from this Unix time on stay.
    */
-  passSegments(released: number): void {
+  passSegments(released: number, keptFromMs = Infinity): void {
     if (this.#ttlMs === Infinity) return
-    const limitMs = this.#ttlMs + ageMarginOf(this.#clock, this.#ttlMs)
+    const ttlMs = Math.max(this.#ttlMs, this.#clock.wallMs() - keptFromMs)
+    const limitMs = ttlMs + ageMarginOf(this.#clock, this.#ttlMs)
     const end = endOfExpired(this.#log, released, this.#clock.wallMs(), limitMs)
     this.#dropRedeliveries(end)
     this.#dropHeldRetries(end)

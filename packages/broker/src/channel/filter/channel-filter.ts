@@ -6,6 +6,8 @@ import type { Chunk } from '../../log/memory/chunk.ts'
 import { LogReader } from '../../log/reading/log-reader.ts'
 import { coversFilter, type Filter, formatFilter } from '../../settings/values/filter.ts'
 import { DEAD_LETTERING, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from '../../window/cells.ts'
+import { childCountOf } from '../../log/parents.ts'
+import { waitsForChildren } from '../families/families.ts'
 import type { MessageFilter } from '../messages.ts'
 import { FrameFinder } from '../order/frame-finder.ts'
 import type { ChannelState } from '../state.ts'
@@ -131,7 +133,11 @@ export class ChannelFilter implements MessageFilter {
     dueMs: number,
   ): boolean {
     // A message with cells may be ahead of the cursor, or may have been in flight at the last check.
-    const isChecked = sequence < this.#recheckAt && this.#state.window.held.has(sequence)
+    // A parent was kept whatever the last check said.
+    const isChecked =
+      sequence < this.#recheckAt &&
+      this.#state.window.held.has(sequence) &&
+      childCountOf(dueMs) === undefined
     return !isChecked && !isAddressed(dueMs) && !this.matches(bytes, offset, hasHeaders)
   }
 
@@ -148,7 +154,8 @@ export class ChannelFilter implements MessageFilter {
   #remove(sequence: number): void {
     const { window, messages, redelivery } = this.#state
     const state = window.stateOf(sequence)
-    if (isRunning(state)) return
+    // A parent outlasts its children, which would otherwise pass for orphans. It is skipped once it is due.
+    if (isRunning(state) || waitsForChildren(window, sequence)) return
     messages.settle(sequence, 'filtered')
     messages.filterHistory?.addRemoved(sequence)
     if (state === WAITING) redelivery.drop()

@@ -35,7 +35,7 @@ import {
   failureHeadersOf,
   isDeadLetterHeader,
 } from '../dead/format.ts'
-import { isRepeatHeader, isWithinHeaderLimits, MAX_ERROR_LENGTH } from '../../base/repeats.ts'
+import { isRepeatHeader, isWithinHeaderLimits, shortError } from '../../base/repeats.ts'
 
 /** `unknown` is for a FIN with which a client has probably given up, without calling its handler. */
 export const ENDINGS = [
@@ -147,7 +147,7 @@ export function encodeDroppedRecord(
   const failure = failureHeadersOf(bytes, start, hasHeaders).set('as', 'dropped')
   const added = [...failure]
     .filter(([name]) => NAMES.includes(name))
-    .map(([name, text]) => [PREFIX + name, text.slice(0, MAX_ERROR_LENGTH)] as const)
+    .map(([name, text]) => [PREFIX + name, shortError(text)] as const)
   const idEnd = start + MESSAGE_BODY_OFFSET
   const letterId = bytes.toString('latin1', idEnd - MESSAGE_ID_BYTES, idEnd)
   const headers = { ...Object.fromEntries(added), [`${PREFIX}letter`]: `${letterId}/${epoch}` }
@@ -172,11 +172,11 @@ function suffixOf(details: EndDetails, addedMs: number): Buffer {
     '##finished_started':
       startedMs === undefined ? undefined : new Date(Math.max(startedMs, addedMs)).toISOString(),
     '##finished_by': by?.slice(0, MAX_NAME_LENGTH),
-    '##finished_error': error?.slice(0, MAX_ERROR_LENGTH),
+    '##finished_error': error && shortError(error),
     '##finished_interruptions': interruptions > 0 ? String(interruptions) : undefined,
     '##finished_result':
       result?.json === undefined ? undefined : String(Buffer.byteLength(result.json)),
-    '##finished_result_error': result?.error?.slice(0, MAX_ERROR_LENGTH),
+    '##finished_result_error': result?.error && shortError(result.error),
   })
   lastSuffix = { details, addedMs, bytes: Buffer.from(`/${epoch}",${members.slice(1)}`) }
   return lastSuffix.bytes

@@ -10,6 +10,7 @@ import { copyBelow } from './copying.ts'
 import { dropMessages, isWaiting } from './dropping.ts'
 import { delayOf, endDelayAgain, type EndedDelay } from './promotions.ts'
 import { ReplacedRuns } from './replaced-runs.ts'
+import { type Families, waitsForChildren } from '../families/families.ts'
 import type { Ending } from '../finished/format.ts'
 
 /** The exclusive upper bound of channel epochs. A checkpoint stores the epoch in 24 bits. */
@@ -19,6 +20,8 @@ interface MovedChannel {
   epoch: number
   readonly pendingCount: number
   readonly checkpoints: { markChanged(): void }
+  readonly families: Families | undefined
+  stopRun(sequence: number): void
 }
 
 interface AdministrationContext {
@@ -167,11 +170,18 @@ export class Administration {
   }
 
   /**
-   * Like {@link take}, for messages that are cancelled or replaced. Returns whether any message was
-   * removed.
+   * Like {@link take}, for messages that are cancelled or replaced. A parent takes its children with
+   * it. Returns whether any message was removed.
    */
-  cancel(sequences: readonly number[], ending: Ending = 'cancelled'): boolean {
-    const { filter } = this.#state.messages
+  cancel(given: readonly number[], ending: Ending = 'cancelled'): boolean {
+    const { filter, runs } = this.#state.messages
+    // A stopped run ends as cancelled, also if it leaves flight just as its replacement is stored.
+    const sequences =
+      runs === undefined || ending === 'cancelled'
+        ? given
+        : given.filter((one) => !runs.stopped.has(one))
+    const children = this.#stopChildrenOf(sequences)
+    if (children.length > 0) this.cancel(children)
     // First drop the messages that the filter would have skipped, so that they get no finished
     // record.
     if (filter?.isCaughtUp === false) {
@@ -203,9 +213,22 @@ export class Administration {
    * theirs when they first ended.
    */
   cancelAgain(sequences: readonly number[]): void {
+    const children = this.#stopChildrenOf(sequences)
+    if (children.length > 0) this.cancelAgain(children)
     const { length } = this.#drop(sequences, 'dropped')
     if (length > 0) this.#channel.checkpoints.markChanged()
     this.#state.counts.cancelled += length
+  }
+
+  /** Stops the running children of the waiting parents among some messages, and returns the other pending ones. */
+  #stopChildrenOf(sequences: readonly number[]): number[] {
+    this.scanBelow((sequences.at(-1) ?? 0) + 1)
+    const { families } = this.#channel
+    if (families === undefined) return []
+    const children = sequences.flatMap((one) => families.pendingOf(one)).toSorted((a, b) => a - b)
+    for (const child of children)
+      if (this.#state.window.stateOf(child) === IN_FLIGHT) this.#channel.stopRun(child)
+    return children.filter((child) => !this.isRunning(child) && child < this.#released)
   }
 
   /**
@@ -242,11 +265,12 @@ export class Administration {
 
   // ---- Moving ---------------------------------------------------------------------------------------------------
 
-  /** Makes a deferred message due now. Returns undefined if the message is not deferred. */
+  /** Makes a deferred message due now. Returns undefined if it is not deferred, or waits for its children. */
   promote(sequence: number): EndedDelay | undefined {
     const { window, messages, times } = this.#state
     this.scanBelow(sequence + 1)
-    if (window.stateOf(sequence) !== DEFERRED) return undefined
+    if (window.stateOf(sequence) !== DEFERRED || waitsForChildren(window, sequence))
+      return undefined
     const delay = { epoch: this.#channel.epoch, dueMs: delayOf(this.#state, sequence) }
     const now = this.#context.clock.now()
     messages.defer(sequence, Math.min(window.deadlineOf(sequence), now))

@@ -1,5 +1,6 @@
 // Gives a channel the position of another. It copies whole arrays, which takes a twentieth of the time of a checkpoint.
 
+import { isParentTime, PARENT_DUE_MS } from '../../log/parents.ts'
 import type { ChannelState } from '../state.ts'
 import { DEFERRED, WAITING } from '../../window/cells.ts'
 import { SequenceSet } from '../../window/sequence-set.ts'
@@ -24,7 +25,9 @@ export function copyBelow(source: ChannelState, end: number): (target: ChannelSt
   return (target) => {
     const { window, messages, redelivery } = target
     const waiting = new SequenceSet()
-    stragglers.forEach((sequence, slot, { state }) => {
+    const parents: number[] = []
+    stragglers.forEach((sequence, slot, { state, deadline }) => {
+      if (state[slot] === DEFERRED && isParentTime(deadline[slot]!)) parents.push(sequence)
       if (state[slot] === DEFERRED) return
       state[slot] = WAITING
       waiting.add(sequence)
@@ -35,6 +38,7 @@ export function copyBelow(source: ChannelState, end: number): (target: ChannelSt
     window.droppedAhead.addSorted(dropped)
     redelivery.pushAllFirst(waiting)
     target.times.resumeFrom(dueTimes)
+    for (const parent of parents) messages.defer(parent, PARENT_DUE_MS)
     target.dueTimes.correctLike(source.dueTimes)
     target.deferral.resumeFrom(known)
   }

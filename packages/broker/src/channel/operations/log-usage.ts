@@ -64,11 +64,11 @@ export class LogUsage {
     return this.#expiry.ttlMs
   }
 
-  /** Skips expired segments, even if the channel has no consumers. */
-  passExpired(): void {
+  /** Skips expired segments, even if the channel has no consumers. See `Expiry.passSegments`. */
+  passExpired(keptFromMs?: number): void {
     const { messages, deferral, wakeups } = this.#state
     if (messages.filter?.isCaughtUp === false) return
-    if (deferral.isComplete) this.#expiry.passSegments(this.#host.releasedSequence)
+    if (deferral.isComplete) this.#expiry.passSegments(this.#host.releasedSequence, keptFromMs)
     if (this.#expiry.passHeld()) wakeups.requestTurn()
   }
 

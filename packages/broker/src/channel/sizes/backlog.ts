@@ -1,4 +1,4 @@
-import type { TopicLog } from '../../log/topic-log.ts'
+import type { ChannelHost } from '../host.ts'
 import type { ChannelValues, MaxDepth } from '../../settings/table.ts'
 import type { Deferral } from '../time/deferral.ts'
 import type { Redelivery } from '../delivery/redelivery.ts'
@@ -14,9 +14,11 @@ import type { WindowView } from '../../window/window.ts'
 /** The maximum number of delivered or held messages dropped per call. */
 const MAX_AT_ONCE = 10_000
 
+type BacklogHost = Pick<ChannelHost<unknown>, 'log' | 'releasedSequence' | 'kept'>
+
 /** Counts a channel's waiting messages, and drops some when the backlog exceeds its limit. */
 export class Backlog {
-  readonly #host: { readonly log: TopicLog; readonly releasedSequence: number }
+  readonly #host: BacklogHost
   /** The backlog limit of an ephemeral channel; undefined for a durable one. */
   readonly #memQueueSize: number | undefined
   readonly #window: WindowView
@@ -32,11 +34,7 @@ export class Backlog {
   /** Undefined if nothing is ever dropped. */
   #limit: MaxDepth | undefined
 
-  constructor(
-    host: { readonly log: TopicLog; readonly releasedSequence: number },
-    memQueueSize: number | undefined,
-    channel: ChannelState,
-  ) {
+  constructor(host: BacklogHost, memQueueSize: number | undefined, channel: ChannelState) {
     this.#host = host
     this.#memQueueSize = memQueueSize
     this.#window = channel.window
@@ -234,7 +232,8 @@ export class Backlog {
     // Deferred messages do not count: a large number of them would otherwise cause every new message to be dropped.
     const deferred = this.#deferral.aheadCount
     const gone = droppedAhead.countIn(cursor, releasedSequence)
-    return this.dropBelow(log.countBack(releasedSequence, limit.messages + deferred + gone))
+    const end = log.countBack(releasedSequence, limit.messages + deferred + gone)
+    return this.dropBelow(this.#host.kept?.needed.firstIn(cursor, end) ?? end)
   }
 
   /** Records the dead letters that a limit drops, unless they are too many to read in one turn. */

@@ -4,6 +4,7 @@
 // an earlier time than that, the channel counts on from the written time until the wall clock catches up. No message then
 // waits longer than it had left, and what the channel stores does not depend on the wrong clock.
 
+import { isParentTime } from '../../log/parents.ts'
 import type { Alarms, AlarmTarget } from '../../time/alarms.ts'
 import type { Clock } from '../../time/clock.ts'
 import type { ChannelTimes } from './channel-times.ts'
@@ -84,7 +85,7 @@ export class DueTimes implements AlarmTarget {
     // It may be in the past. Messages that are overdue then still come due in the order of their due times.
     const deadline = dueMs - offsetMs
     this.#messages.defer(sequence, deadline)
-    if (offsetMs === this.#wallOffsetMs) return
+    if (offsetMs === this.#wallOffsetMs || isParentTime(dueMs)) return
     const correction = (this.#correction ??= this.#beginCorrection(offsetMs))
     correction.offsetMs = Math.max(correction.offsetMs, offsetMs)
     correction.lastDeadline = Math.max(correction.lastDeadline, deadline)

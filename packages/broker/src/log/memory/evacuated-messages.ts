@@ -7,7 +7,7 @@ const MIN_CHUNKS_TO_SCAN = 8
 const MIN_MESSAGES_TO_PRUNE = 64
 /** A chunk is evacuated if copies of its needed messages take less than its size divided by this. */
 const SPARSE_DIVISOR = 4
-/** The memory overhead of one copy, measured with Node 20. */
+/** The measured memory overhead of one copy. */
 const COPY_OVERHEAD_BYTES = 700
 
 /** Whether some channel has an unsettled message in the range, end exclusive. */

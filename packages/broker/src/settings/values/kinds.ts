@@ -1,7 +1,15 @@
 // The types of settings. Each factory function builds one row of the table in `table.ts`.
 
-import { parseBoolean, parseDuration, parseNumber, parseSize, type ValueKind } from '@tsq/protocol'
-import { pointerMeantBy, pointerWarning } from '@tsq/protocol/values'
+import {
+  fieldsOf,
+  isBeyondOnePointer,
+  parseBoolean,
+  parseDuration,
+  parseNumber,
+  parseSize,
+  type ValueKind,
+} from '@tsq/protocol'
+import { headerWarning, pointerMeantBy, pointerWarning } from '@tsq/protocol/values'
 
 import type { TimeFlags } from './time-limits.ts'
 import { formatSize, formatSpan } from './units.ts'
@@ -128,22 +136,41 @@ const MAX_POINTER_BYTES = 256
 const MAX_POINTER_STEPS = 8
 const POINTER = /^json:(?:\/(?:[^~/]|~[01])*)+$/
 
-/** Selects a value of a message: a keyword, or `json:` followed by a JSON pointer into the body. */
+const MAX_FIELDS = 4
+const HEADER = /^header:[\w#-]{1,256}$/
+
+/** Selects a value of a message: a keyword, or fields of its body and its headers. */
 export function source(
   row: Description<string> & { readonly words: readonly string[] },
 ): Setting<string> {
   return {
     ...row,
-    allowed: `${row.words.join(', ')} or json:/path`,
+    allowed: `${row.words.join(', ')}, json:/path, header:name, or up to ${MAX_FIELDS} such fields with commas between them`,
     read: (raw) => {
       if (isOff(raw)) return 'off'
-      if (typeof raw === 'string' && isPointer(raw)) return raw
+      const fields = typeof raw === 'string' ? fieldsOf(raw) : []
+      const areValid = fields.every((field) => isPointer(field) || HEADER.test(field))
+      if (fields.length > 0 && fields.length <= MAX_FIELDS && areValid) return fields.join(',')
       return row.words.find((word) => word === wordOf(raw))
     },
     write: (value) => value,
     caution: (value) =>
-      value.startsWith('json:') ? pointerWarning(value.slice('json:'.length)) : undefined,
+      fieldsOf(value)
+        .map((field) =>
+          field.startsWith('json:')
+            ? pointerWarning(field.slice('json:'.length))
+            : headerWarning(field),
+        )
+        .find((warning) => warning !== undefined),
   }
+}
+
+/** Like {@link pointerHint}, for text that may name several fields. */
+export function fieldsHint(text: string): string {
+  return (
+    fieldsOf(text).map(pointerHint).find(Boolean) ??
+    (isBeyondOnePointer(text) ? '' : pointerHint(text))
+  )
 }
 
 export function isPointer(text: string): boolean {

@@ -170,6 +170,7 @@ async function removeBySaving(
     for (const { admin } of channels) admin.cancel([sequence])
     removals.cancelledIn(channels, sequence)
   } else {
+    intake.tracked?.pending.dropChildrenOf([sequence], log, [sequence, sequence + 1])
     recordUnreleased(owner, [sequence], 'cancelled')
     waits.push(
       durability.confirm(new Promise<void>((resolve) => dropUnreleased(owner, sequence, resolve))),

@@ -14,6 +14,7 @@ import type { PartState } from '../../part/part-state.ts'
 import type { RecordedChanges } from '../../part/recorded-changes.ts'
 import type { TopicSaver } from '../../part/topic-saver.ts'
 import type { Intake } from '../../publishing/intake.ts'
+import type { LogSchedules } from '../../schedules/log-schedules.ts'
 import type { Leadership } from '../../storage/leadership.ts'
 import type { Moves } from '../../storage/moves.ts'
 import type { ConversionMark } from '../../storage/stored-state.ts'
@@ -40,6 +41,7 @@ export interface PartCore extends PartState {
   reusedIds: ReusedIds | undefined
   conversion: ConversionMark | undefined
   channelAwaitsSave(channel: ChannelLog): void
+  readonly schedules: LogSchedules | undefined
   commit(): void
   deleteUnneeded(): void
 }

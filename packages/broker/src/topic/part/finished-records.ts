@@ -1,4 +1,4 @@
-import type { TopicName } from '@tsq/protocol'
+import { isRecordTopic, type TopicName } from '@tsq/protocol'
 
 import { recordTopicName } from '../../base/dead-letter-names.ts'
 import type { ChannelLog } from '../../channel/channel-log.ts'
@@ -6,6 +6,10 @@ import type { RecordLog } from '../../channel/finished/recorder.ts'
 import { deadLetterIdPrefix } from '../../storage/id-ranges.ts'
 import type { PartHost } from '../part-host.ts'
 import type { PartCore } from './core.ts'
+import { deadTopicName } from '../../base/dead-letter-names.ts'
+
+/** How long an operator has to retry a dead parent or child, before the results of the other children expire. */
+const REPAIR_MS = 7 * 24 * 3_600_000
 
 /** The log that takes a channel's finished records; undefined while it cannot be written. */
 export function recordLogOf(
@@ -42,6 +46,35 @@ export function recordLogOf(
     markMissing: (untilMs) => target.kept!.markMissing(untilMs),
     saveMarks: () => target.kept!.saveMarks(),
   }
+}
+
+/**
+ * For a log of finished records: the time, in Unix ms, from which its records must not expire, because
+ * a parent that has not ended will read those of its children. Infinity if there is no such parent.
+ */
+export function recordsNeededFromMs({ name }: PartCore, host: PartHost): number {
+  if (!isRecordTopic(name)) return Infinity
+  const source = host.sourceOfRecords(name)
+  if ([name, source?.name].some((one) => one !== undefined && host.isUnopened?.(one))) return 0
+  const times = source?.parts.map(({ intake }) => intake.tracked?.pending.families.oldestParentMs())
+  return Math.min(...(times ?? []).map((timeMs) => timeMs ?? Infinity))
+}
+
+/**
+ * Like {@link recordsNeededFromMs}, but also for a parent that has died, or whose child has. Its retry
+ * reads the same records. Only the limit on their age respects that.
+ */
+export function recordsWantedFromMs(part: PartCore, host: PartHost): number {
+  const neededMs = recordsNeededFromMs(part, host)
+  const source = isRecordTopic(part.name) ? host.sourceOfRecords(part.name) : undefined
+  const fromMs = host.clock.wallMs() - REPAIR_MS
+  for (const channel of source?.channels.keys() ?? []) {
+    if (recordTopicName(source!.name, channel) !== part.name) continue
+    const dead = deadTopicName(source!.name, channel) ?? ''
+    const hasDeath = host.partsOf(dead)?.some(({ kept }) => (kept?.familyDiedMs ?? 0) > fromMs)
+    if (hasDeath === true || host.isUnopened?.(dead) === true) return Math.min(neededMs, fromMs)
+  }
+  return neededMs
 }
 
 /**

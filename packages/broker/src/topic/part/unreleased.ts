@@ -10,7 +10,15 @@ export function dropAllUnreleased(part: PartCore): void {
   for (const { watches } of part.channels.values()) watches?.allEnded()
   part.fanout.hideAll()
   freeUnreleasedIds(part, part.releasedSequence, endSequence)
-  part.log.holes.add(part.releasedSequence, endSequence)
+  // Schedules are not messages, so their records stay.
+  const { definitions, removals } = part.schedules?.kept ?? {}
+  for (let from = part.releasedSequence; from < endSequence;) {
+    const kept = Math.min(definitions?.next(from) ?? Infinity, removals?.next(from) ?? Infinity)
+    if (kept > from) part.log.holes.add(from, Math.min(kept, endSequence))
+    from = kept + 1
+  }
+  // The channels must learn of those records, in order to skip them.
+  if (part.schedules !== undefined) part.fanout.releaseTo(endSequence)
   part.fanout.releasedSequence = endSequence
   part.saver.syncMoves()
   part.saver.saveState()

@@ -152,6 +152,24 @@ describe('a job without a handler', () => {
     assert.deepEqual(deadLetters(broker), ['a'])
   })
 
+  for (const [afterMs, letters] of [
+    [24 * HOUR_MS - 1, []],
+    [24 * HOUR_MS, ['a']],
+  ] as const) {
+    test(`has ${letters.length} dead letters if it is passed on again after ${afterMs} ms`, () => {
+      const broker = withJobs({ max_attempts: 1 }, 'a')
+      const worker = connect(broker)
+      worker.setReady(0)
+      worker.req(worker.takeLeased()[0]!, UNHANDLED)
+      broker.advance(afterMs)
+      worker.setReady(1)
+      broker.run()
+      worker.req(worker.takeLeased()[0]!, UNHANDLED)
+      broker.pass(10)
+      assert.deepEqual(deadLetters(broker), letters)
+    })
+  }
+
   test('is logged for status as a warning and then as an error, until it has run', (t) => {
     const broker = withJobs({}, 'a')
     const warnings = t.mock.method(broker.t.own.logger, 'warn').mock

@@ -183,7 +183,7 @@ function isKept(leases: SavedLeases): void {
   assert.deepEqual(decodeCheckpoint(Buffer.concat(encodeCheckpoint(compact))), compact)
 }
 
-test('both formats of a checkpoint keep any leases beside their other contents', () => {
+test('both formats of a checkpoint keep any leases beside their other contents', async () => {
   const number = fc.integer({ min: 0, max: 2 ** 48 - 1 })
   const options = { noNullPrototype: true }
   const run = fc.record(
@@ -207,5 +207,5 @@ test('both formats of a checkpoint keep any leases beside their other contents',
     { logEnd: number, isExact: fc.boolean(), holders: fc.array(holder) },
     options,
   )
-  fc.assert(fc.property(anyLeases, isKept), { seed: SEED })
+  await fc.assert(fc.property(anyLeases, isKept), { seed: SEED })
 })

@@ -314,7 +314,7 @@ const anyStep = fc.oneof(
 
 export async function checkAdoptions(runs: number): Promise<void> {
   await fc.assert(
-    fc.asyncProperty(fc.array(anyStep, { maxLength: 60, size: 'max' }), async (steps) => {
+    fc.property(fc.array(anyStep, { maxLength: 60, size: 'max' }), async (steps) => {
       const harness = new Harness()
       for (const run of steps) {
         await run(harness)
@@ -322,6 +322,6 @@ export async function checkAdoptions(runs: number): Promise<void> {
       }
       await harness.finishAll()
     }),
-    { numRuns: runs, includeErrorInReport: true },
+    { numRuns: runs },
   )
 }

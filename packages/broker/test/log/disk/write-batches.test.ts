@@ -7,9 +7,9 @@ import { crc32c } from '@node-rs/crc32'
 import { BATCH_HEADER_BYTES, writeBatchHeader } from '../../../src/log/batch.ts'
 import { writeBatches } from '../../../src/log/disk/write-batches.ts'
 
-test('short and long batches have the same format, also after partial writes', () => {
+test('short and long batches have the same format, also after partial writes', async () => {
   const frames = fc.uint8Array({ minLength: 35, maxLength: 1_200, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(frames, fc.nat(9), fc.integer({ min: 1, max: 700 }), (bytes, skipped, step) => {
       const chunk = { bytes: Buffer.concat([Buffer.alloc(3), bytes]) }
       const run = { firstSequence: 50, count: 1, dueMs: 0, hasHeaders: false }

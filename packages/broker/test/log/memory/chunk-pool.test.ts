@@ -114,9 +114,9 @@ test('the oldest chunks are evicted when the budget is used up', () => {
   assert.equal(pool.allocatedBytes, 4 * CHUNK_BYTES)
 })
 
-test('chunks are evicted oldest first, whichever were freed in between', () => {
+test('chunks are evicted oldest first, whichever were freed in between', async () => {
   const step = fc.option(fc.nat({ max: 7 }), { freq: 2 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
       const pool = new ChunkPool(8 * CHUNK_BYTES)
       const owner = new TestOwner(pool)
@@ -156,12 +156,12 @@ test('an oversized chunk has the requested size and is not pooled', () => {
   assert.equal(owner.take().bytes.length, CHUNK_BYTES)
 })
 
-test('allocatedBytes is the sum of owned, borrowed and free chunks, in any order of operations', () => {
+test('allocatedBytes is the sum of owned, borrowed and free chunks, in any order of operations', async () => {
   const step = fc.record({
     kind: fc.constantFrom('take', 'large', 'free', 'borrow', 'release'),
     at: fc.nat({ max: 20 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
       const pool = new ChunkPool(4 * CHUNK_BYTES)
       const owner = new TestOwner(pool)
@@ -195,8 +195,8 @@ test('allocatedBytes is the sum of owned, borrowed and free chunks, in any order
   )
 })
 
-test('a message is found in its chunk by its sequence number', () => {
-  fc.assert(
+test('a message is found in its chunk by its sequence number', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat({ max: 40 }), { maxLength: 300, size: 'max' }), (sizes) => {
       const chunk = new ChunkPool(0).acquire(1, 1_000, { evict: () => false })
       fill(chunk, sizes)
@@ -213,9 +213,9 @@ test('a message is found in its chunk by its sequence number', () => {
   )
 })
 
-test('the next deferred message of a chunk is found', () => {
+test('the next deferred message of a chunk is found', async () => {
   const sequences = fc.uniqueArray(fc.nat({ max: 80 }), { maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(sequences, fc.nat({ max: 80 }), (deferred, cut) => {
       const chunk = new ChunkPool(0).acquire(1, 0, { evict: () => false })
       fill(

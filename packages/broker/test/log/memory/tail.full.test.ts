@@ -92,12 +92,12 @@ function assertRuns(tail: Tail, from: number): void {
   assert.equal(bytes, tail.pendingBytes)
 }
 
-test('single and batch appends produce the same bytes', () => {
+test('single and batch appends produce the same bytes', async () => {
   const groups = fc.array(fc.array(sizes, { minLength: 1, maxLength: 30, size: 'max' }), {
     minLength: 1,
     maxLength: 4,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(groups, (all) => {
       const single = makeTail()
       const many = makeTail()
@@ -134,12 +134,12 @@ test('messages cross chunk boundaries at every offset', () => {
   }
 })
 
-test('unwritten messages can be rolled back completely', () => {
+test('unwritten messages can be rolled back completely', async () => {
   const groups = fc.array(
     fc.record({ isSaved: fc.boolean(), sizes: fc.array(sizes, { minLength: 1, maxLength: 6 }) }),
     { minLength: 1, maxLength: 6 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(groups, (all) => {
       const tail = makeTail()
       const clean = makeTail()

@@ -2,7 +2,7 @@
  * The frames of the call stack above the caller, then those of the async functions that are
  * awaiting them.
  *
- * AsyncLocalStorage would work too, but before Node 24 it slows down every promise in the process.
+ * AsyncLocalStorage shows who called, and not who awaits.
  * V8's async stack trace costs nothing until it is captured. It ends at a timer, an event, or a
  * promise with two reactions.
  */

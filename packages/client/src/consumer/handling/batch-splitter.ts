@@ -4,7 +4,8 @@
 // A failed part is halved, and both halves join the end of a queue. While some parts succeed, that
 // goes on until every bad message has failed alone. When calls keep failing, the cause is either
 // many bad messages or an outage. Single messages, drawn at random, tell the two apart: if those
-// fail too, the rest fail without being tried.
+// fail too, the rest fail without being tried. That is an estimate, so a message that would become
+// a dead letter is still tried.
 
 import { performance } from 'node:perf_hooks'
 
@@ -28,6 +29,7 @@ const MAX_FAILURES = { beforeSuccess: 11, afterSuccess: 32 }
 
 export interface SplitterSettings {
   isClosing(): boolean
+  isLastAttempt(message: Message): boolean
   /** The functions to call when closing begins. */
   readonly onClosing: Set<() => void>
   onHandlerError(error: Error, message: Message): void
@@ -68,6 +70,8 @@ class Search {
    * backs off once.
    */
   readonly #failed: Part[] = []
+  /** The messages that an outage has failed without a call. They are reported as one failure. */
+  #givenUp: Part | undefined
   #failuresInARow = 0
   #hasSucceeded = false
 
@@ -82,17 +86,26 @@ class Search {
     // The running call may outlast close(), which then takes the connection.
     const returnUntried = (): void => this.#returnUntried(thrown)
     this.#settings.onClosing.add(returnUntried)
-    while (this.#untried.length > 0 && !this.#isOutage && !this.#settings.isClosing()) {
+    while (this.#untried.length > 0 && !this.#settings.isClosing()) {
       const part = this.#takeNext()
       if (part.messages.every(mayTryAgain)) await this.#try(part.messages)
       else this.#setAsideLost(part)
+      if (this.#isOutage) this.#failUntried()
     }
     this.#settings.onClosing.delete(returnUntried)
-    const messages = this.#untried.flatMap((part) => part.messages)
-    if (!this.#isOutage) returnUntried()
-    else if (messages.length > 0)
-      this.#failed.push({ messages, thrown: this.#untried.at(-1)!.thrown })
+    returnUntried()
     this.#end(thrown)
+  }
+
+  /** Leaves only the messages on their last attempt to be tried. */
+  #failUntried(): void {
+    for (const { messages, thrown } of this.#untried.splice(0)) {
+      const last = messages.filter((one) => this.#settings.isLastAttempt(one))
+      const others = messages.filter((one) => !last.includes(one))
+      if (last.length > 0) this.#untried.push({ messages: last, thrown })
+      if (others.length === 0) continue
+      this.#givenUp = { messages: [...(this.#givenUp?.messages ?? []), ...others], thrown }
+    }
   }
 
   get #isOutage(): boolean {
@@ -159,7 +172,7 @@ class Search {
 
   /** Each bad message is reported. If no call has succeeded, that is one failure. */
   #end(firstThrown: unknown): void {
-    const last = this.#failed.pop()
+    const last = this.#givenUp ?? this.#failed.pop()
     if (last === undefined) {
       // Messages with `disableAutoResponse()` were left to the handler, and its failure must not go
       // unreported.

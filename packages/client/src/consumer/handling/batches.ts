@@ -15,6 +15,11 @@ export interface BatchSettings {
   readonly brokerClock: Clock | undefined
   /** Whether some connection delivers nothing more until one of its messages is settled. */
   isExhausted(): boolean
+  /**
+   * Whether a message gets a batch of its own. A call that hangs cannot be split, and costs each
+   * of its messages an attempt, so a message's last retry must not depend on the others.
+   */
+  runsAlone(message: Message): boolean
   onDue(): void
 }
 
@@ -40,13 +45,18 @@ export class Batches {
   take(nowMs: number, isIdle: boolean): Message[] | undefined {
     const deliveries = this.#deliveries
     const { size } = this.#settings
-    if (deliveries.waitingCount < size && !this.#isDue(deliveries.next!, isIdle)) return undefined
+    const oldest = deliveries.next!
+    const isFull = deliveries.waitingCount >= size || this.#settings.runsAlone(oldest)
+    if (!isFull && !this.#isDue(oldest, isIdle)) return undefined
     this.reset()
     const batch: Message[] = []
     while (batch.length < size) {
+      const { next } = deliveries
+      if (batch.length > 0 && next !== undefined && this.#settings.runsAlone(next)) break
       const message = deliveries.take(nowMs)
       if (message === undefined) break
       batch.push(message)
+      if (this.#settings.runsAlone(message)) break
     }
     return batch
   }

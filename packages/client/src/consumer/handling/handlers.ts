@@ -26,7 +26,8 @@ export type MessageHandler<Data = unknown> = (message: Message<Data>) => unknown
 
 /**
  * Handles one or more messages. Those that it does not settle itself are finished if it resolves,
- * and requeued if it rejects.
+ * and requeued if it rejects. It may return an array with an item for each message, in which an
+ * `Error` or a rejection from `Promise.allSettled` fails that message.
  *
  * @category Consumer
  */

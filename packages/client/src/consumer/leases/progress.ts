@@ -4,6 +4,8 @@
 import { performance } from 'node:perf_hooks'
 
 const MIN_INTERVAL_MS = 100
+/** How many values may follow each other sooner. A handler that then blocks its thread could not send the last one later. */
+const BURST = 8
 /** nsqd keeps progress only in memory, so it is repeated for a node that has restarted or taken over. */
 const REPEAT_MS = 2_000
 
@@ -11,6 +13,8 @@ export class Progress {
   readonly #sendNow: (json: string) => void
   #json = ''
   #sentAtMs = -Infinity
+  /** When the values so far would all have been sent, at the steady rate. */
+  #paidAtMs = -Infinity
   #timer: NodeJS.Timeout | undefined
 
   /** @param sendNow must not wait for the end of the turn, since the handler may block it. */
@@ -21,7 +25,7 @@ export class Progress {
   report(json: string): void {
     if (json === this.#json) return
     this.#json = json
-    const leftMs = this.#sentAtMs + MIN_INTERVAL_MS - performance.now()
+    const leftMs = this.#paidAtMs - (BURST - 1) * MIN_INTERVAL_MS - performance.now()
     if (leftMs <= 0) this.#send()
     else this.#timer ??= setTimeout(() => this.#send(), leftMs).unref()
   }
@@ -37,6 +41,7 @@ export class Progress {
     clearTimeout(this.#timer)
     this.#timer = undefined
     this.#sentAtMs = performance.now()
+    this.#paidAtMs = Math.max(this.#paidAtMs, this.#sentAtMs) + MIN_INTERVAL_MS
     this.#sendNow(this.#json)
   }
 }

@@ -4,7 +4,7 @@
 // applies each change once. Versions are Unix milliseconds unless that would not raise them.
 
 import type { Position, RawValue } from '@tsq/broker'
-import type { ChannelName, TopicName } from '@tsq/protocol'
+import { fieldsOf, type ChannelName, type TopicName } from '@tsq/protocol'
 
 import type { StreamPosition } from '../../replication/metrics.ts'
 
@@ -238,8 +238,10 @@ export function hasApplied({ requests }: TopicEntry, requestId: string): boolean
 /** Whether a partitioned topic may send the number `7` and the string `"7"` to different partitions. */
 export function splitsNumbers({ layout, settings }: TopicEntry): boolean {
   if (layout === undefined || layout.joinsNumbers === true) return false
-  // Only a value in the body can be a number.
-  return ['order_by', 'dedupe_by'].some((name) => String(settings[name]?.value).startsWith('json:'))
+  // Only the value of a field can be a number.
+  return ['order_by', 'dedupe_by'].some(
+    (name) => fieldsOf(String(settings[name]?.value)).length > 0,
+  )
 }
 
 /** How long a change of the partition count may pause publishes. The default is shorter than the request timeout of `Admin`. */

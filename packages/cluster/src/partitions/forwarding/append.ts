@@ -72,7 +72,7 @@ export async function appendBatch(
         if (from === undefined) result = NOT_FOUND
         else if (reader.kind === KIND.withHeaders)
           result = storedSequenceOf(part, next) ?? DUPLICATE
-        else if (part.endSequence > next) result = next
+        else if (part.endSequence > next) result = part.intake.sequenceFrom(next)
         if (reader.kind >= KIND.replacement) {
           const done = part.intake.tracked!.result
           // The response has one code for `running` and `changed`.

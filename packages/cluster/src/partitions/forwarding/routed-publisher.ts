@@ -2,7 +2,9 @@
 
 import {
   type AckWaiter,
+  isFamily,
   forEachNumbered,
+  type NumberedBatch,
   type Publisher,
   type PublishFailure,
   type PublishOutcome,
@@ -49,6 +51,8 @@ export interface Routes {
    */
   forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder | undefined
   anyForwarder(): Forwarder
+  /** @throws {PublishFailure} while a leader could take a job with children for an ordinary message. */
+  checkFamily(): void
   /**
    * The probers of the partitions that may know the message's id from before the partition count
    * changed. The array is valid until the next call.
@@ -141,10 +145,10 @@ export class RoutedPublisher implements Publisher, QueueOwner {
   }
 
   /** Each message is forwarded with its own id, which chooses its partition as it does for a resend. */
-  publishNumbered(batchId: string, source: Buffer, start: number, count: number): number {
+  publishNumbered(batch: NumberedBatch): number {
     const first = this.endSequence
-    forEachNumbered(batchId, source, start, count, (message, end) => {
-      this.publishWithHeaders(message, 0, end, 0)
+    forEachNumbered(batch, (message, end, delayMs) => {
+      this.publishWithHeaders(message, 0, end, delayMs)
     })
     return first
   }
@@ -166,6 +170,7 @@ export class RoutedPublisher implements Publisher, QueueOwner {
     if (this.#failure !== undefined) throw this.#failure
     const { refusal } = this.#routes
     if (refusal !== undefined) throw refusal
+    if (kind !== KIND.plain && isFamily(source, start)) this.#routes.checkFamily()
     const headers = kind === KIND.plain ? start : start + HEADERS_LENGTH_BYTES
     const body = kind === KIND.plain ? start : headers + source.readUInt16BE(start)
     let forwarder = this.#routes.forwarderFor(source, headers, body, end)

@@ -11,6 +11,7 @@ import {
   type TopicRouter,
 } from '@tsq/broker'
 import {
+  fieldsOf,
   CHANGING_PARTITIONS,
   type ChannelName,
   isEphemeralName,
@@ -43,6 +44,8 @@ interface FormerRouting {
 export interface RouterHost {
   readonly idRequests: IdRequests
   tracksIds(topic: TopicName): boolean
+  /** The nodes that know no jobs with children. */
+  lackingChildren(): readonly string[]
   /** Why this node refuses all publishes; undefined while it does not. */
   refusal(): PublishFailure | undefined
   forwarderOf(shard: number): Forwarder
@@ -98,7 +101,7 @@ export class Router implements TopicRouter, Routes {
       new Partitioner(count, String(orderBy), String(dedupeBy), joinsNumbers)
     this.#partitioner = partitionerOf(partitions.length)
     const [setting, source] = orderBy === 'off' ? ['dedupe_by', dedupeBy] : ['order_by', orderBy]
-    if (!this.joinsNumbers && partitions.length > 1 && String(source).startsWith('json:')) {
+    if (!this.joinsNumbers && partitions.length > 1 && fieldsOf(String(source)).length > 0) {
       this.#partitioner.onMixedNumbers = () =>
         host.warn(entry.name, `${setting}=${source} ${MIXED_NUMBERS}`)
     }
@@ -151,6 +154,13 @@ export class Router implements TopicRouter, Routes {
 
   forwarderOf(shard: number): Forwarder {
     return this.#host.forwarderOf(shard)
+  }
+
+  checkFamily(): void {
+    const nodes = this.#host.lackingChildren().join(', ')
+    if (nodes === '') return
+    const text = `a job with children needs every nsqd to be upgraded; too old: ${nodes}`
+    throw new PublishFailure('other', text)
   }
 
   get refusal(): PublishFailure | undefined {

@@ -158,6 +158,7 @@ export class Pace {
     if (!this.isSlow) {
       this.#slowSinceMs = clock.now()
       logger.warn(`${SLOW}: leaving the shards and the consumers of partitioned topics to them`, {
+        code: 'consumers_turned_away',
         about: 'cluster',
       })
     }

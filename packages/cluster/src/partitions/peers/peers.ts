@@ -37,7 +37,10 @@ export const FEATURES = [
   'durability',
   'migrates_number_keys',
   'calls',
+  'children',
   'results',
+  'queue_schedules',
+  'message_fields',
 ] as const
 
 export interface Leader extends ShardStatus {

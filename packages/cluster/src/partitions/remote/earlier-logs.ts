@@ -60,9 +60,10 @@ export class EarlierLogs {
   }
 }
 
-/** History counts too, because an ephemeral channel on another node may begin with it. */
+/** Schedules count too. So does history, because an ephemeral channel on another node may begin with it. */
 export function hasMessages(part: TopicPart | undefined): boolean {
   if (part === undefined) return false
+  if ((part.schedules?.count ?? 0) > 0) return true
   if (part.stats().depth > 0 || part.cleaner.retains(0, part.log.committedSequence)) return true
   return [...part.channels.values()].some(({ pendingCount }) => pendingCount > 0)
 }

@@ -376,7 +376,7 @@ export class ShardLeader implements Leadership {
     await this.#term.writer.written().catch(() => {
       this.#context.logger.warn(
         `NATS has not acknowledged the last checkpoints of shard ${this.shard}, so its next leader may deliver finished messages again`,
-        { about: 'cluster' },
+        { about: 'cluster', code: 'term_lost', shard: this.shard },
       )
     })
   }
@@ -397,6 +397,8 @@ export class ShardLeader implements Leadership {
     this.#mandate.revoke()
     this.#context.logger.warn(`no longer leading shard ${this.shard}: ${reason}`, {
       about: 'cluster',
+      code: 'term_lost',
+      shard: this.shard,
     })
     this.#term.close()
     this.#logs.close()

@@ -175,7 +175,13 @@ export class Shards implements VacanciesHost {
   }
 
   get isAvailable(): boolean {
-    return this.#mayClaim && this.#context.broker.failure() === undefined
+    return !this.isLeaving && this.#mayClaim && this.#context.broker.failure() === undefined
+  }
+
+  /** Whether this node drains, and no other can lead. It must then deliver what the shards hold. */
+  get #drainsLast(): boolean {
+    if (!this.#context.broker.isDraining || this.#stopping.signal.aborted) return false
+    return !this.isSlow() && !this.#peers.others.some(({ isAvailable }) => isAvailable)
   }
 
   /**
@@ -184,7 +190,8 @@ export class Shards implements VacanciesHost {
    */
   get #mayClaim(): boolean {
     const { disk, clock } = this.#context
-    if (this.isLeaving || disk.isBroken || this.#closedPolls >= CLOSED_POLLS) return false
+    if (this.isLeaving && !this.#drainsLast) return false
+    if (disk.isBroken || this.#closedPolls >= CLOSED_POLLS) return false
     return clock.now() >= this.#claimsAfterMs
   }
 
@@ -340,6 +347,17 @@ export class Shards implements VacanciesHost {
     return Array.from(all, (shard) => {
       const led = this.led.get(shard)
       return { shard, term: led?.isServing === true && led.stall === undefined ? led.term : 0 }
+    })
+  }
+
+  /** The shards with partitions that no node has opened, so that nobody counts their messages. */
+  get unserved(): number[] {
+    const used = new Set(usedShards(this.#context.catalog.entries))
+    return [...used].filter((shard) => {
+      const led = this.led.get(shard)
+      if (led !== undefined) return !led.isOpen
+      const leader = this.#peers.leaderOf(shard)
+      return leader?.isServing !== true || leader.node.id === this.#peers.self.id
     })
   }
 

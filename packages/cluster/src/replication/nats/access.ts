@@ -1,5 +1,6 @@
 import type { StreamInfo } from '@nats-io/jetstream'
 import type { NatsConnection } from '@nats-io/transport-node'
+import type { Members } from '@tsq/admin/stats'
 
 import type { Probations } from '../../detection/trust.ts'
 import type { NatsAddress } from './nats-server.ts'
@@ -17,6 +18,8 @@ export interface NatsAccess {
   listStreams(): Promise<readonly StreamList[]>
   /** The monitored servers that do not say that they are current. */
   unreadyServers(): Promise<readonly string[]>
+  /** Never rejects. Undefined if no monitored server has listed them. */
+  members(): Promise<Members | undefined>
   /** The server that led a stream of this node when that was last listed with a leader. */
   lastLeaderOf(streamName: string): string | undefined
   /** The servers that this node does not trust again yet. */

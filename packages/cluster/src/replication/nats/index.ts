@@ -2,4 +2,5 @@
 
 export { connectNats } from './nats.ts'
 export type { NatsLink, NatsOptions } from './nats.ts'
+export { removeMember } from './remove-member.ts'
 export { isTooOld as isNatsServerTooOld, OLDEST_NATS_SERVER } from './nats-server.ts'

@@ -57,7 +57,8 @@ export function authenticatorsFor({ login }: NatsAddress, options: LoginOptions)
 /** The library would parse the secret only in the middle of connecting. */
 function checked(authenticator: Authenticator, flag: string, problem: string): Authenticator {
   try {
-    authenticator('nonce')
+    // These authenticators throw synchronously, although the type allows a promise.
+    void authenticator('nonce')
     return authenticator
   } catch {
     return refuse(flag, problem)

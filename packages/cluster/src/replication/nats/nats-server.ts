@@ -124,7 +124,7 @@ export function checkServer(
   }
   if (!jetstream && !hasDomain) {
     throw new StartupError(
-      `${url} has no JetStream: add a jetstream block to its configuration, or set --replicate-domain for a leaf node. If it has run out of disk space, free some and restart it`,
+      `${url} has no JetStream. If its disk has been full, free some space and restart it, as with "tsq cluster restart". Otherwise add a jetstream block to its configuration, or set --replicate-domain for a leaf node`,
     )
   }
   if (maxPayload < payloadBytes) {

@@ -15,7 +15,7 @@ import { type DirectQuery, type NatsResponse, type NatsRequests, reasonOf } from
 import { NatsBus } from './bus.ts'
 import { CatalogBucket } from './catalog-bucket.ts'
 import { DirectReads } from './direct-reads.ts'
-import { monitorUrl, readIsCurrent, readMonitor } from './health/monitor.ts'
+import { monitorUrl, readIsCurrent, readMetaCluster, readMonitor } from './health/monitor.ts'
 import { NatsHealth } from './health/nats-health.ts'
 import { ServerChecks } from './health/server-checks.ts'
 import { JetStreamReplicas } from './jetstream.ts'
@@ -137,6 +137,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       now: () => performance.now(),
       readGreeting: (address) => this.#untilClosed((signal) => greet(address, options, signal)),
       readIsCurrent: (url) => this.#untilClosed((signal) => readIsCurrent(client, url, signal)),
+      readMetaCluster: (url) => this.#untilClosed((signal) => readMetaCluster(client, url, signal)),
       readMonitor: (url) => this.#untilClosed((signal) => readMonitor(client, url, signal)),
     })
     this.health = new NatsHealth({
@@ -175,6 +176,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       listStreams: () =>
         Promise.all(this.#names.streamSubjects.map((subject) => listStreams(this, subject))),
       unreadyServers: () => this.#checks.unreadyServers(),
+      members: () => this.#checks.members(),
       probations: () => this.replicaStreams.trust.probations(REAL_TIME.now()),
       lastLeaderOf: (streamName) => this.replicaStreams.lastLeaderOf(streamName),
     }
@@ -277,7 +279,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     return dial(address, this.#options, this.#maxPayload || MIN_PAYLOAD_BYTES, signal)
   }
 
-  /** Gives a request its own signal, since on Node 20 `AbortSignal.any` leaks memory on one that lives long. */
+  /** Gives a request its own signal, so that no listener of the request stays on the one that lives long. */
   async #untilClosed<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const controller = new AbortController()
     using _ = addAbortListener(this.#closing.signal, () => controller.abort())

@@ -58,7 +58,7 @@ export class Reserve {
     if (this.refusal === undefined) {
       this.refusal = `NATS storage is full (${message})`
       this.#logger.error(
-        `${this.refusal}. Publishes are refused until consumers catch up or the limit is raised`,
+        `${this.refusal}. Publishes are refused until consumers or retention free space, or the limit is raised`,
         { about: 'nats_space' },
       )
     }

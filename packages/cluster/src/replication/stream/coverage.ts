@@ -61,6 +61,7 @@ export function discardCovered(
   const covered = coverage.topics.get(epoch)
   if (covered === undefined || (covered.name ?? name) !== name) return
   const end = isContinuous ? topic.end() : covered.end
+  topic.dropSchedules(end)
   if (topic.checkpoints.size === 0 && covered.channels.size === 0) topic.settleUnreleased(end)
   for (const [channel, checkpoint] of topic.checkpoints) {
     if (!covered.channels.has(channel)) continue

@@ -154,3 +154,6 @@ export interface ReplicaStreams {
    */
   recover(streamName: string, number: number): Promise<StoredRecord | Gap>
 }
+
+/** The file that marks a stream's local copy as kept for an operator. */
+export const STRANDED_MARK = '.stranded'

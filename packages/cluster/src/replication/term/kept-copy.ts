@@ -6,8 +6,7 @@ import type { LogFiles, Logger } from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
 import type { ReplicationMetrics } from '../metrics.ts'
-
-const FILE = '.stranded'
+import { STRANDED_MARK } from '../stream/replica-streams.ts'
 
 /** Within a data path: the local copies of shards, and all kept copies. */
 export const COPIES_FOLDER = 'shards'
@@ -28,13 +27,13 @@ const KEPT_COPY = json.object<KeptCopy>({
 
 /** Undefined without a mark. @throws what the file system reports. */
 export function readMark(files: LogFiles, folder: string): KeptCopy | undefined {
-  const content = files.readWhole(path.join(folder, FILE))
+  const content = files.readWhole(path.join(folder, STRANDED_MARK))
   return content && (json.tryParse(KEPT_COPY, content) ?? { isLost: true, starts: {} })
 }
 
 /** @throws what the file system reports. */
 export function writeMark(files: LogFiles, folder: string, kept: KeptCopy): void {
-  files.replace(path.join(folder, FILE), json.toBytes(KEPT_COPY, kept), true)
+  files.replace(path.join(folder, STRANDED_MARK), json.toBytes(KEPT_COPY, kept), true)
 }
 
 /** The number of the shard or the name of the replica stream that a kept folder is a copy of. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { type AddressInfo, connect, createServer, Socket } from 'node:net'
 import { test, type TestContext } from 'node:test'
 import { TLSSocket } from 'node:tls'
 
@@ -134,4 +134,19 @@ test('a node that stops listening still gets the responses to its own requests',
   await until('the incoming connection closes', () => incoming.state.reason !== undefined)
   await until('the echo', () => outgoing.state.received === 'invoice')
   assert.equal(outgoing.state.reason, undefined)
+})
+
+test('a connection has 5 s to open', async (t) => {
+  const address = await listen(t, (socket) => socket.resume())
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const destroy = t.mock.method(Socket.prototype, 'destroy')
+  const reason = new Promise((resolve) => {
+    const events = { onOpen: () => assert.fail('opened'), onBytes() {}, onClose: resolve }
+    new TlsNetwork().connect(address, new TlsNetwork().key, events)
+  })
+  const before = destroy.mock.callCount()
+  t.mock.timers.tick(4_999)
+  assert.equal(destroy.mock.callCount(), before)
+  t.mock.timers.tick(1)
+  assert.equal(await reason, 'no response in 5 s')
 })

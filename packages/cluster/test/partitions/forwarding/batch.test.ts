@@ -34,8 +34,8 @@ function readAll(batch: Buffer) {
   return found
 }
 
-test('a batch round-trips, and a truncated one yields no partial message', () => {
-  fc.assert(
+test('a batch round-trips, and a truncated one yields no partial message', async () => {
+  await fc.assert(
     fc.property(fc.array(message), fc.nat(), (messages, cut) => {
       const writer = new BatchWriter(new BatchBuffers())
       for (const { topic, kind, sender, delayMs, body } of messages) {

@@ -90,8 +90,10 @@ function messagesIn(batch: Buffer): string[] {
 
 test('the next batch reuses the buffer of a confirmed one, if it fits', async () => {
   const [first, second, third] = await forwardThree(true)
-  assert.equal(second!.buffer, first!.buffer)
-  assert.notEqual(third!.buffer, first!.buffer)
+  // Separate buffers may be parts of one pool.
+  const isReused = (one: Buffer) =>
+    one.buffer === first!.buffer && one.byteOffset === first!.byteOffset
+  assert.deepEqual([isReused(second!), isReused(third!)], [true, false])
 })
 
 test('a batch of unknown outcome keeps its bytes, which its request may still read', async () => {

@@ -45,7 +45,10 @@ test('an unsuitable server is refused with the remedy', async () => {
     [{ version: '2.15.2' }, /is nats-server 2\.15\.2; replicated topics need 2\.15\.3 or later/],
     [{ version: '2.9.30' }, /need 2\.15\.3/],
     [{ version: '1.20.9' }, /need 2\.15\.3/],
-    [{ jetstream: undefined }, /has no JetStream: add a jetstream block.*disk space.*restart it/],
+    [
+      { jetstream: undefined },
+      /has no JetStream.*disk has been full.*restart it.*add a jetstream block/,
+    ],
     [{ max_payload: 1_000 }, /takes no more than 1000 bytes at once: set max_payload to 65536/],
   ]
   for (const [info, expected] of cases) {

@@ -50,3 +50,15 @@ for (const [mbit, min, max] of [
     assert.ok(bytes >= min * MIB && bytes <= max * MIB, `${bytes} bytes`)
   })
 }
+
+test('40 MiB of reads are outstanding, and the next waits for one of them', async () => {
+  const budget = new ReadBudget()
+  const open: Grant[] = []
+  // A record counts with its largest size, 1 MiB.
+  for (let i = 0; i < 41; i++) void budget.forRecord().then((grant) => open.push(grant))
+  await turn()
+  assert.equal(open.length, 40)
+  open[0]!.release(1, 1)
+  await turn()
+  assert.equal(open.length, 41)
+})

@@ -37,6 +37,7 @@ function setUp(maxProcs = 16) {
       return respond({ server_name: host, version, max_payload: 1, tls_required: true })
     },
     readIsCurrent: () => respond(state.isCurrent),
+    readMetaCluster: () => respond(undefined),
     readMonitor: () =>
       respond({
         name: 'a',

@@ -1,5 +1,5 @@
 // Sends the short requests that applications make while a user waits. Node's client spends more CPU
-// time on each than nsqd does, on its streams and events. See docs/dev/packaging.md#the-http-client-for-single-jobs.
+// time on each than nsqd does, on its streams and events. See docs/dev/delivery.md#the-http-client-for-single-jobs.
 
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net'
 import { connect as connectTls, type ConnectionOptions } from 'node:tls'

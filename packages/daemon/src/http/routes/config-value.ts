@@ -4,6 +4,7 @@ import { goJson } from '../../go/json.ts'
 import { LOG_LEVELS } from '../../log/logger.ts'
 import { isHostPort } from '../../net/listen-address.ts'
 import type { Option } from '../../options/option.ts'
+import { bodyText } from '../body-text.ts'
 import { HttpError } from '../http-error.ts'
 import { HttpReply, JSON_TYPE } from '../reply.ts'
 
@@ -37,7 +38,8 @@ export const LOG_LEVEL_NUMBERS = Object.fromEntries(LOG_LEVELS.map((level, i) =>
  * @throws {HttpError} 400 `INVALID_VALUE`
  */
 export function logLevelIn(body: Buffer): (typeof LOG_LEVELS)[number] {
-  const level = LOG_LEVELS.find((known) => known === body.toString().toLowerCase())
+  const text = bodyText(body, 'INVALID_VALUE').toLowerCase()
+  const level = LOG_LEVELS.find((known) => known === text)
   return level ?? refuseValue()
 }
 
@@ -47,9 +49,10 @@ export function logLevelIn(body: Buffer): (typeof LOG_LEVELS)[number] {
  * @throws {HttpError} 400 `INVALID_VALUE`
  */
 export function addressesIn(body: Buffer, use: AddressUse): readonly string[] {
+  const text = bodyText(body, 'INVALID_VALUE')
   let parsed: unknown
   try {
-    parsed = JSON.parse(body.toString())
+    parsed = JSON.parse(text)
   } catch {
     return refuseValue()
   }

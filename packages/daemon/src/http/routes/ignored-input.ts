@@ -4,6 +4,7 @@ import { suggestion } from '@tsq/protocol'
 
 import type { Logger } from '../../log/logger.ts'
 import { RecurringWarnings } from '../../log/recurring-warnings.ts'
+import { bodyText } from '../body-text.ts'
 import type { HttpRequest } from '../request.ts'
 import type { Route } from './routes.ts'
 
@@ -71,10 +72,10 @@ function checkBody(
 ): void {
   if (known === 'any' || body.length === 0) return
   if (known === undefined) {
-    if (body.toString().trim() !== '{}') warn('the body is ignored')
+    if (body.toString('latin1').trim() !== '{}') warn('the body is ignored')
     return
   }
-  const json: unknown = JSON.parse(body.toString())
+  const json: unknown = JSON.parse(bodyText(body))
   if (typeof json !== 'object' || json === null || Array.isArray(json)) return
   for (const name of Object.keys(json).slice(0, MAX_FIELDS_CHECKED)) {
     if (!known.includes(name)) warn(unknown('field', name, known))

@@ -41,7 +41,7 @@ export function readBody(
   const finish = (outcome: BodyOutcome): void => {
     if (isDone) return
     isDone = true
-    if (outcome.kind !== 'body') memory.set(0)
+    if (outcome.kind !== 'body') memory.release()
     done(outcome)
   }
 
@@ -61,7 +61,7 @@ export function readBody(
       held.append(chunk)
     }
     // If the body is complete, its end follows at once and nothing needs to be counted.
-    if (bytes !== length) memory.set(bytes)
+    if (bytes !== length) memory.received(bytes)
   }
   const onEnd = (): void => {
     finish({

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 
+import type { BodyReader } from '../../net/body-budget.ts'
 import type { ConnectionMemory, MemoryHolder } from '../../net/connection-memory.ts'
 
 /** Shorter responses are not counted, because the kernel usually accepts them at once. */
@@ -21,7 +22,7 @@ function unreadResponsesOn(socket: Socket): Set<RequestMemory> {
 }
 
 /** Accounts for a request's memory: first its body, then the part of the response that the peer has not read. */
-export class RequestMemory implements MemoryHolder {
+export class RequestMemory implements MemoryHolder, BodyReader {
   heldBytes = 0
   readonly #memory: ConnectionMemory | undefined
   readonly #request: IncomingMessage
@@ -36,8 +37,26 @@ export class RequestMemory implements MemoryHolder {
     if (!this.#isClosed) this.#memory?.set(this, bytes)
   }
 
+  /** Records the size of an incomplete body, and pauses the request if it must wait for memory. */
+  received(bytes: number): void {
+    this.set(bytes)
+    if (!this.#isClosed && this.#memory?.bodies.received(this, bytes) === false)
+      this.#request.pause()
+  }
+
+  resumeBody(): void {
+    this.#request.resume()
+  }
+
+  /** The body is no longer needed. */
+  release(): void {
+    this.set(0)
+    this.#memory?.bodies.release(this)
+  }
+
   /** Call once the response is written. */
   responded(response: ServerResponse): void {
+    this.#memory?.bodies.release(this)
     const { socket } = this.#request
     const bytes = response.writableLength
     if (bytes <= MIN_COUNTED_BYTES || socket.destroyed) {
@@ -55,6 +74,7 @@ export class RequestMemory implements MemoryHolder {
 
   closeForMemory(): void {
     this.#isClosed = true
+    this.#memory?.bodies.release(this)
     this.#request.socket.destroy()
   }
 }

@@ -62,7 +62,7 @@ export class NodeResponder implements Responder {
   }
 
   stream(stream: HttpStream, onClosed: () => void): void {
-    this.#memory.set(0)
+    this.#memory.release()
     sendStream(this.#response, stream)
     this.#response.once('close', onClosed)
   }

@@ -1,5 +1,6 @@
 import {
   addressesIn,
+  bodyText,
   configValueReply,
   HttpError,
   type HttpReply,
@@ -75,7 +76,7 @@ export function configRoutes(context: ConfigContext): Route[] {
           remote: request.peer,
           action: 'config',
           ok: true,
-          message: `${request.params['opt'] ?? ''}=${request.body.toString().slice(0, 256)}`,
+          message: `${request.params['opt'] ?? ''}=${bodyText(request.body).slice(0, 256)}`,
         })
         return configReply(context, request.params['opt'] ?? '')
       },

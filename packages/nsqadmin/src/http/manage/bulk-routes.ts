@@ -1,9 +1,11 @@
+import { type Outcome, type Preview, wordsOf } from '@tsq/admin/changes'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Actor } from '../../actions/actions.ts'
-import type { BulkRequest, BulkResult, Role } from '../../api.ts'
+import { asHttpError, failureOutcome } from '../../actions/actions.ts'
+import type { BulkRequest, BulkResult } from '../../api.ts'
+import { admit, withPreview } from '../change-route.ts'
 import { channelIn, onlyFields, strictBody, topicIn } from '../params.ts'
-import { actOn, deleteOne } from './write-routes.ts'
+import { planFor } from './write-routes.ts'
 import type { Target, WriteContext } from '../context.ts'
 
 const MAX_TARGETS = 1_000
@@ -16,22 +18,84 @@ const ACTIONS: readonly BulkRequest['action'][] = ['pause', 'unpause', 'empty', 
 
 /** `POST /api/bulk`: one action for many topics or channels. Failures are reported for each target. */
 export function bulkRoutes(context: WriteContext): Route[] {
-  const { gatekeeper } = context
-  return [
-    {
-      method: 'POST',
-      path: '/api/bulk',
-      maxBodyBytes: MAX_BODY_BYTES,
-      guard: (request) => void gatekeeper.mayChange(request, 'operator'),
-      handle: async (request): Promise<BulkResult> => {
-        const { action, targets } = bulkIn(request)
-        const needed: Role = action === 'delete' ? 'admin' : 'operator'
-        const identity = gatekeeper.mayChange(request, needed)
-        const results = await runAll(context, { request, identity }, action, targets)
-        return { message: summaryOf(results), targets: results }
-      },
+  const { gatekeeper, actions } = context
+  const declaration = {
+    method: 'POST',
+    path: '/api/bulk',
+    role: 'operator',
+    maxBodyBytes: MAX_BODY_BYTES,
+  } as const
+  return withPreview(context, declaration, {
+    async preview(request): Promise<Preview> {
+      const { action, targets } = bulkIn(request)
+      if (action === 'delete') gatekeeper.mayChange(request, 'admin')
+      const previews = await forAll(targets, (target) =>
+        planFor(context, action, target)
+          .preview()
+          .catch((error: unknown) => unknownEffect(action, target, error)),
+      )
+      return totalPreview(previews)
     },
-  ]
+    async apply(request): Promise<BulkResult> {
+      const { action, targets } = bulkIn(request)
+      if (action === 'delete') admit(context, request, 'admin')
+      const actor = { request, identity: gatekeeper.identify(request) }
+      const results = await forAll(targets, async (target) => {
+        const { topic, channel } = target
+        const done = await actions
+          .run(actor, planFor(context, action, target))
+          .catch((error: unknown) => {
+            const failure = asHttpError(error)
+            return { message: failure.message, results: [], outcome: failureOutcome(failure) }
+          })
+        return { topic, ...(channel !== undefined && { channel }), ...done }
+      })
+      return { message: summaryOf(results), targets: results, outcome: totalOutcome(results) }
+    },
+  })
+}
+
+function unknownEffect(action: BulkRequest['action'], target: Target, error: unknown): Preview {
+  return {
+    effect: action === 'empty' || action === 'delete' ? 'loss' : 'change',
+    summary: `The effect on ${wordsOf(target).subject} is unknown.`,
+    notes: [],
+    gaps: [failureOutcome(asHttpError(error)).summary],
+  }
+}
+
+function totalPreview(previews: readonly Preview[]): Preview {
+  const changing = previews.filter(({ effect }) => effect !== 'none')
+  const isLoss = changing.some(({ effect }) => effect === 'loss')
+  return {
+    effect: isLoss ? 'loss' : changing.length > 0 ? 'change' : 'none',
+    summary: `Changes ${changing.length} of the ${previews.length} selected.`,
+    notes: previews.flatMap(({ summary, notes }) => [summary, ...notes]),
+    gaps: [...new Set(previews.flatMap(({ gaps }) => gaps))],
+  }
+}
+
+function totalOutcome(targets: BulkResult['targets']): Outcome {
+  const outcomes = targets.map(({ outcome }) => outcome)
+  const count = (status: Outcome['status']): number =>
+    outcomes.filter((one) => one.status === status).length
+  const isAll = (status: Outcome['status']): boolean => count(status) === outcomes.length
+  const unfinished = count('partial') + count('failed')
+  const common = (['unchanged', 'failed'] as const).find(isAll)
+  const rest = unfinished === 0 ? '' : `, and ${unfinished} only in part or not at all`
+  const failures = targets
+    .filter(({ outcome }) => outcome.status === 'failed')
+    .map(
+      ({ topic, channel, outcome }) => `${wordsOf({ topic, channel }).subject}: ${outcome.summary}`,
+    )
+  return {
+    status: common ?? (unfinished > 0 ? 'partial' : 'done'),
+    summary: `Changed ${count('done')} of the ${outcomes.length} selected${rest}.`,
+    notes: outcomes.flatMap(({ status, summary, notes }) =>
+      status === 'failed' ? notes : [summary, ...notes],
+    ),
+    gaps: [...failures, ...new Set(outcomes.flatMap(({ gaps }) => gaps))],
+  }
 }
 
 /** A target that succeeded on every node with a warning has not failed. */
@@ -70,43 +134,18 @@ function bulkIn(request: HttpRequest): {
   return { action, targets }
 }
 
-async function runAll(
-  context: WriteContext,
-  actor: Actor,
-  action: BulkRequest['action'],
+async function forAll<T>(
   targets: readonly Target[],
-): Promise<BulkResult['targets'][number][]> {
-  const results: BulkResult['targets'][number][] = []
+  workOn: (target: Target) => Promise<T>,
+): Promise<T[]> {
+  const results: T[] = []
   let next = 0
   const work = async (): Promise<void> => {
     while (next < targets.length) {
       const at = next++
-      results[at] = await runOne(context, actor, action, targets[at]!)
+      results[at] = await workOn(targets[at]!)
     }
   }
   await Promise.all(Array.from({ length: TARGETS_AT_A_TIME }, work))
   return results
-}
-
-async function runOne(
-  context: WriteContext,
-  actor: Actor,
-  action: BulkRequest['action'],
-  target: Target,
-): Promise<BulkResult['targets'][number]> {
-  const { topic, channel } = target
-  const where = channel === undefined ? { topic } : { topic, channel }
-  try {
-    const done =
-      action === 'delete'
-        ? await deleteOne(context, actor, target)
-        : await actOn(context, actor, action, target)
-    return { ...where, ...done }
-  } catch (error) {
-    return {
-      ...where,
-      message: error instanceof Error ? error.message : String(error),
-      results: [],
-    }
-  }
 }

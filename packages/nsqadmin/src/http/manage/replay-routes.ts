@@ -3,15 +3,18 @@
 import { parsePosition } from '@tsq/broker'
 import type { NodeResult } from '@tsq/admin'
 import type { Admin, ChannelStart } from '@tsq/admin/api'
+import { positioning } from '@tsq/admin/changes'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { parseTime } from '@tsq/protocol'
 
-import type { Actor } from '../../actions/actions.ts'
-import { messageOf, nodeResults, orAbsent } from '../../actions/cluster-admin.ts'
-import type { ActionResult, Start } from '../../api.ts'
-import { changeRoute, readRoute } from '../api-route.ts'
+import { messageOf, orAbsent } from '../../actions/cluster-admin.ts'
+import { type Plan, planOf } from '../../actions/plan.ts'
+import type { Start } from '../../api.ts'
+import { withKind } from '../../sampler/queues.ts'
+import { readRoute } from '../api-route.ts'
+import { changeRoutes } from '../change-route.ts'
 import { channelIn, flagIn, optionalChannelIn, strictBody, topicIn } from '../params.ts'
-import type { Target, WriteContext } from '../context.ts'
+import type { WriteContext } from '../context.ts'
 
 /** The channel name in a dry run that previews a position. It is never created. */
 const PREVIEW_CHANNEL = 'nsqadmin-looks-at-a-place'
@@ -20,7 +23,9 @@ export function replayRoutes(context: WriteContext): Route[] {
   const { admin, gatekeeper } = context
   return [
     readRoute(gatekeeper, '/api/start', 'viewer', (request) => preview(admin, request)),
-    changeRoute(gatekeeper, 'POST', '/api/seek', 'operator', (actor) => seek(context, actor)),
+    ...changeRoutes(context, { method: 'POST', path: '/api/seek', role: 'operator' }, (request) =>
+      seeking(context, request),
+    ),
   ]
 }
 
@@ -46,8 +51,8 @@ async function preview(admin: Admin, { query }: HttpRequest): Promise<Start> {
   }
 }
 
-function seek({ admin, actions }: WriteContext, actor: Actor): Promise<ActionResult> {
-  const body = strictBody(actor.request, ['topic', 'channel', 'to', 'keep_unread', 'dry_run'])
+function seeking({ admin, sampler }: WriteContext, request: HttpRequest): Plan {
+  const body = strictBody(request, ['topic', 'channel', 'to', 'keep_unread', 'dry_run'])
   const topic = topicIn(body['topic'])
   const channel = channelIn(body['channel'])
   const to = positionIn(body['to'])
@@ -56,23 +61,29 @@ function seek({ admin, actions }: WriteContext, actor: Actor): Promise<ActionRes
   const unread =
     keepUnread === undefined ? '' : `, ${keepUnread ? 'keeping' : 'skipping'} unread messages`
   const detail = `to ${to}${unread}${dryRun ? ' (dry run)' : ''}`
-  const action = { name: 'seek_channel', topic, channel, detail, isPrivate: true }
-  return actions.run(actor, action, () =>
-    nodeResults(admin.seek(topic, channel, to, { keepUnread, dryRun }), countsOf),
+  return planOf(
+    { name: 'seek_channel', topic, channel, detail, isPrivate: true },
+    positioning('seek', withKind(sampler, { topic, channel }), dryRun, (isTrial) =>
+      admin.seek(topic, channel, to, { keepUnread, dryRun: isTrial }),
+    ),
+    { counts: countsOf },
   )
 }
 
 /** Creates a channel at a position, on every node of the topic. On NSQ's nsqd it starts with new messages. */
-export function createAt(
-  { admin, actions }: WriteContext,
-  actor: Actor,
-  { topic, channel = '' }: Target,
+export function creationAt(
+  { admin }: WriteContext,
+  topic: string,
+  channel: string,
   position: unknown,
-): Promise<ActionResult> {
+): Plan {
   const from = positionIn(position)
-  const action = { name: 'create_channel', topic, channel, detail: `from ${from}` }
-  return actions.run(actor, action, () =>
-    nodeResults(admin.createChannel(topic, channel, { from }), countsOf),
+  return planOf(
+    { name: 'create_channel', topic, channel, detail: `from ${from}` },
+    positioning('create', { topic, channel }, false, (dryRun) =>
+      admin.createChannel(topic, channel, { from, dryRun }),
+    ),
+    { counts: countsOf },
   )
 }
 

@@ -1,16 +1,13 @@
 import { warningMessage } from '@tsq/admin'
-import {
-  AdminError,
-  lacksOnlyDeparted,
-  type Schedule,
-  type ScheduleDefinition,
-} from '@tsq/admin/api'
+import { AdminError, type Schedule, type ScheduleDefinition } from '@tsq/admin/api'
+import { actingOnSchedule, deletingSchedule, revisionOf, savingSchedule } from '@tsq/admin/changes'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Actor } from '../../actions/actions.ts'
-import { messageOf, nodeResults } from '../../actions/cluster-admin.ts'
-import type { ActionResult, ScheduleRow, Schedules } from '../../api.ts'
-import { changeRoute, readRoute } from '../api-route.ts'
+import { messageOf } from '../../actions/cluster-admin.ts'
+import { type Plan, planOf, withWarnings } from '../../actions/plan.ts'
+import type { ScheduleRow, Schedules } from '../../api.ts'
+import { readRoute } from '../api-route.ts'
+import { changeRoutes } from '../change-route.ts'
 import type { WriteContext } from '../context.ts'
 import { strictBody, topicIn } from '../params.ts'
 
@@ -26,13 +23,13 @@ const FIELDS = [
   'retry',
   'max_run_time',
   'replace',
+  'if_revision',
   'cron',
   'zone',
   'every',
   'missed',
   'max_missed',
 ]
-const METHODS = { pause: 'pauseSchedule', unpause: 'unpauseSchedule', run: 'runSchedule' } as const
 
 /** `/api/schedules`. Only operators see the bodies, as they do those of messages. */
 export function scheduleRoutes(context: WriteContext): Route[] {
@@ -43,6 +40,7 @@ export function scheduleRoutes(context: WriteContext): Route[] {
       const schedule = await admin.schedule(nameIn(request))
       return {
         ...rowOf(schedule),
+        revision: revisionOf(schedule),
         body: schedule.body,
         key: schedule.key,
         id: schedule.id,
@@ -53,15 +51,19 @@ export function scheduleRoutes(context: WriteContext): Route[] {
         max_run_time: schedule.maxRunTime,
       }
     }),
-    changeRoute(gatekeeper, 'PUT', PATH, 'operator', (actor) => set(context, actor)),
-    changeRoute(gatekeeper, 'POST', PATH, 'operator', (actor) => {
-      const { action } = strictBody(actor.request, ['action'])
+    ...changeRoutes(context, { method: 'PUT', path: PATH, role: 'operator' }, (request) =>
+      saving(context, request),
+    ),
+    ...changeRoutes(context, { method: 'POST', path: PATH, role: 'operator' }, (request) => {
+      const { action } = strictBody(request, ['action'])
       if (action !== 'pause' && action !== 'unpause' && action !== 'run') {
         throw new HttpError(400, 'INVALID_ACTION', {}, 'action must be pause, unpause or run')
       }
-      return act(context, actor, action)
+      return acting(context, nameIn(request), action)
     }),
-    changeRoute(gatekeeper, 'DELETE', PATH, 'admin', (actor) => act(context, actor, 'delete')),
+    ...changeRoutes(context, { method: 'DELETE', path: PATH, role: 'admin' }, (request) =>
+      acting(context, nameIn(request), 'delete'),
+    ),
   ]
 }
 
@@ -92,6 +94,7 @@ function rowOf(schedule: Schedule): ScheduleRow {
     max_missed: maxMissed,
     paused,
     configured,
+    declared: schedule.declared,
     replicated,
     owner,
     next: schedule.next.map((time) => Date.parse(time)),
@@ -102,22 +105,26 @@ function rowOf(schedule: Schedule): ScheduleRow {
   }
 }
 
-function set({ admin, actions }: WriteContext, actor: Actor): Promise<ActionResult> {
-  const name = nameIn(actor.request)
+function saving({ admin }: WriteContext, request: HttpRequest): Plan {
+  const name = nameIn(request)
   const {
     job_name: jobName,
     max_attempts: maxAttempts,
     max_run_time: maxRunTime,
     max_missed: maxMissed,
     replace = true,
+    if_revision: revision,
     ...given
-  } = strictBody(actor.request, FIELDS)
+  } = strictBody(request, FIELDS)
   const topic = topicIn(given['topic'])
   if (typeof given['body'] !== 'string') {
     throw new HttpError(400, 'INVALID_BODY', {}, 'body must be a string')
   }
   if (typeof replace !== 'boolean') {
     throw new HttpError(400, 'INVALID_BODY', {}, 'replace must be true or false')
+  }
+  if (revision !== undefined && typeof revision !== 'string') {
+    throw new HttpError(400, 'INVALID_BODY', {}, 'if_revision must be a string')
   }
   // nsqd validates the rest.
   const definition = {
@@ -129,44 +136,24 @@ function set({ admin, actions }: WriteContext, actor: Actor): Promise<ActionResu
     maxRunTime,
     maxMissed,
   } as ScheduleDefinition
-  return actions.run(actor, { name: 'set_schedule', topic, detail: name, isPrivate: true }, () =>
-    nodeResults(replace ? admin.setSchedule(name, definition) : create(admin, name, definition)),
-  )
+  const action = { name: 'set_schedule', topic, detail: name, isPrivate: true } as const
+  const expected = replace ? revision : 'none'
+  return planOf(action, savingSchedule(admin, name, definition, expected))
 }
 
-async function create(
-  admin: WriteContext['admin'],
+async function acting(
+  { admin }: WriteContext,
   name: string,
-  definition: ScheduleDefinition,
-): ReturnType<typeof admin.setSchedule> {
-  try {
-    await admin.schedule(name)
-  } catch (error) {
-    // A stopped node does not prevent a new schedule, whose result warns of it.
-    const isAbsent = error instanceof AdminError && error.code === 'SCHEDULE_NOT_FOUND'
-    if (!isAbsent && !lacksOnlyDeparted(error)) throw error
-    return admin.setSchedule(name, definition)
-  }
-  throw new AdminError(
-    'SCHEDULE_CONFLICT',
-    `there is a schedule ${name} already: edit it, or choose another name`,
-  )
-}
-
-async function act(
-  { admin, actions }: WriteContext,
-  actor: Actor,
-  verb: keyof typeof METHODS | 'delete',
-): Promise<ActionResult> {
-  const name = nameIn(actor.request)
+  verb: 'pause' | 'unpause' | 'run' | 'delete',
+): Promise<Plan> {
   // If it is missing, the action itself reports that.
   const { topic = '' } = (await admin.schedule(name).catch(() => undefined)) ?? {}
-  const action = { name: `${verb}_schedule`, topic, detail: name, isPrivate: true }
-  return actions.run(actor, action, async () => {
-    if (verb === 'delete') return nodeResults(admin.deleteSchedule(name))
-    const result = await admin[METHODS[verb]](name)
-    const isLate = verb === 'run' && result.requested > 0
-    const warnings = [...result.warnings, ...(isLate ? ['the message is not published yet'] : [])]
-    return nodeResults(Promise.resolve({ ...result, warnings }))
+  const action = { name: `${verb}_schedule`, topic, detail: name, isPrivate: true } as const
+  if (verb === 'delete') return planOf(action, deletingSchedule(admin, name))
+  return planOf(action, actingOnSchedule(admin, verb, name), {
+    amend: (done, result) =>
+      verb === 'run' && result.requested !== 0
+        ? withWarnings(done, ['the message is not published yet'])
+        : done,
   })
 }

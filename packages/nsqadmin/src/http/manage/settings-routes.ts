@@ -8,12 +8,15 @@ import {
 } from '@tsq/broker'
 import { featuresOf, warningMessage } from '@tsq/admin'
 import { describeFilterPreview, type SettingsChange } from '@tsq/admin/api'
-import { HttpError, type HttpRequest, nearest, type Route } from '@tsq/daemon'
+import { changingSettings } from '@tsq/admin/changes'
+import { bodyText, HttpError, type HttpRequest, nearest, type Route } from '@tsq/daemon'
 
-import type { Actor } from '../../actions/actions.ts'
-import { messageOf, nodeResults } from '../../actions/cluster-admin.ts'
-import type { ActionResult, Features, FilterEffect, SettingRow, Settings } from '../../api.ts'
-import { changeRoute, readRoute } from '../api-route.ts'
+import { messageOf } from '../../actions/cluster-admin.ts'
+import { type Plan, planOf } from '../../actions/plan.ts'
+import type { Features, FilterEffect, SettingRow, Settings } from '../../api.ts'
+import { withKind } from '../../sampler/queues.ts'
+import { readRoute } from '../api-route.ts'
+import { changeRoutes } from '../change-route.ts'
 import { jsonBody, onlyFields, optionalChannelIn, queryFields, topicIn } from '../params.ts'
 import type { Target, WriteContext } from '../context.ts'
 
@@ -29,7 +32,11 @@ export function settingsRoutes(context: WriteContext): Route[] {
     readRoute(gatekeeper, '/api/settings/filter', 'operator', (request) =>
       effectOf(context, request),
     ),
-    changeRoute(gatekeeper, 'PUT', '/api/settings', 'operator', (actor) => change(context, actor)),
+    ...changeRoutes(
+      context,
+      { method: 'PUT', path: '/api/settings', role: 'operator' },
+      (request) => changing(context, request),
+    ),
   ]
 }
 
@@ -69,8 +76,7 @@ function rowsOf(subject: 'topic' | 'channel'): SettingRow[] {
   }))
 }
 
-async function change({ admin, actions }: WriteContext, actor: Actor): Promise<ActionResult> {
-  const { request } = actor
+function changing({ admin, sampler }: WriteContext, request: HttpRequest): Plan {
   // A misspelled or empty channel would apply the settings to every channel.
   onlyFields(queryFields(request), ['topic', 'channel', '_'])
   if (request.query.get('channel') === '') throw new HttpError(400, 'INVALID_CHANNEL')
@@ -84,22 +90,21 @@ async function change({ admin, actions }: WriteContext, actor: Actor): Promise<A
     channel,
     detail: words.join(' '),
     isPrivate: true,
-  }
-  // A time without a zone gets this process's, so nsqd cannot warn about it.
-  const warnings = new Set(warningsOf(settings))
-  const result = await actions.run(actor, action, async () => {
-    const work =
-      channel === undefined
-        ? admin.setTopicSettings(topic, settings)
-        : admin.setChannelSettings(topic, channel, settings)
-    const results = await nodeResults(work, (node) => {
-      for (const warning of node.warnings) warnings.add(warning)
-      return {}
-    })
-    // A warning about a value does not make the action a failure.
-    return { ...results, warnings: results.warnings.filter((text) => !warnings.has(text)) }
+  } as const
+  const change = changingSettings(admin, withKind(sampler, { topic, channel }), settings)
+  return planOf(action, change, {
+    amend(done, { nodes }) {
+      // A time without a zone gets this process's, so nsqd cannot warn about it.
+      const ofValues = new Set([...warningsOf(settings), ...nodes.flatMap((one) => one.warnings)])
+      return {
+        ...done,
+        // `message` is about the nodes, and not about the values.
+        warnings: done.warnings.filter((text) => !ofValues.has(text)),
+        outcome: { ...done.outcome, notes: [...new Set([...done.outcome.notes, ...ofValues])] },
+        fields: { warnings: [...ofValues] },
+      }
+    },
   })
-  return { ...result, warnings: [...warnings] }
 }
 
 /**
@@ -111,7 +116,7 @@ async function change({ admin, actions }: WriteContext, actor: Actor): Promise<A
 function settingsIn(body: Buffer, subject: 'topic' | 'channel'): SettingsChange {
   if (Object.keys(jsonBody(body)).length === 0)
     throw new HttpError(400, 'INVALID_SETTING nothing is set')
-  const given = parseSettingsJson(body.toString()) as SettingsChange
+  const given = parseSettingsJson(bodyText(body)) as SettingsChange
   try {
     checkSettings(given, subject, { maxReqTimeoutMs: Infinity })
     return given

@@ -1,43 +1,46 @@
 // The changes that nsqadmin 1.3.0 offers.
 
-import { create, httpAddressOf, tombstone } from '@tsq/admin'
-import type { Admin, AdminResult } from '@tsq/admin/api'
+import { discarding, pausing } from '@tsq/admin/changes'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Action, Actor } from '../../actions/actions.ts'
-import { nodeResults, notReached } from '../../actions/cluster-admin.ts'
-import type { ActionResult } from '../../api.ts'
-import type { Sampler } from '../../sampler/sampler.ts'
-import { nodeReports } from '../../sampler/warnings.ts'
-import { changeRoute } from '../api-route.ts'
-import { channelIn, jsonBody, optionalChannelIn, refuseSelectors, topicIn } from '../params.ts'
-import { createAt } from './replay-routes.ts'
+import { type Done, type Plan, planOf } from '../../actions/plan.ts'
+import type { BulkRequest } from '../../api.ts'
+import { withKind } from '../../sampler/queues.ts'
+import { changeRoutes } from '../change-route.ts'
 import type { Target, WriteContext } from '../context.ts'
+import { channelIn, jsonBody, optionalChannelIn, refuseSelectors, topicIn } from '../params.ts'
+import { creation, tombstoning } from './registrations.ts'
+import { creationAt } from './replay-routes.ts'
 
 const ACTIONS = ['pause', 'unpause', 'empty'] as const
-type TopicAction = (typeof ACTIONS)[number]
+const TARGET_PATHS = ['/api/topics/:topic', '/api/topics/:topic/:channel']
 
-export function writeRoutes(context: WriteContext, sampler: Sampler): Route[] {
-  const { gatekeeper } = context
-  const act = (actor: Actor): Promise<ActionResult> =>
-    actOn(context, actor, actionIn(actor.request), target(actor.request))
-  const remove = (actor: Actor): Promise<ActionResult> =>
-    deleteOne(context, actor, target(actor.request))
+export function writeRoutes(context: WriteContext): Route[] {
   return [
-    changeRoute(gatekeeper, 'POST', '/api/topics', 'operator', (actor) =>
-      createIn(context, actor, sampler),
+    ...changeRoutes(context, { method: 'POST', path: '/api/topics', role: 'operator' }, (request) =>
+      creationIn(context, request),
     ),
-    changeRoute(gatekeeper, 'POST', '/api/topics/:topic', 'operator', act),
-    changeRoute(gatekeeper, 'POST', '/api/topics/:topic/:channel', 'operator', act),
-    changeRoute(gatekeeper, 'DELETE', '/api/topics/:topic', 'admin', remove),
-    changeRoute(gatekeeper, 'DELETE', '/api/topics/:topic/:channel', 'admin', remove),
-    changeRoute(gatekeeper, 'DELETE', '/api/nodes/:node', 'admin', (actor) =>
-      tombstoneOne(context, actor),
+    ...TARGET_PATHS.flatMap((path) => [
+      ...changeRoutes(context, { method: 'POST', path, role: 'operator' }, (request) =>
+        planFor(context, actionIn(request), targetIn(request)),
+      ),
+      ...changeRoutes(context, { method: 'DELETE', path, role: 'admin' }, (request) =>
+        planFor(context, 'delete', targetIn(request)),
+      ),
+    ]),
+    ...changeRoutes(
+      context,
+      { method: 'DELETE', path: '/api/nodes/:node', role: 'admin' },
+      (request) => {
+        const topic = topicIn(tombstoneBody(request.body)['topic'])
+        refuseSelectors(request, ['topic'])
+        return tombstoning(context, topic, request.params['node'] ?? '')
+      },
     ),
   ]
 }
 
-function target(request: HttpRequest): Target {
+function targetIn(request: HttpRequest): Target {
   refuseSelectors(request, [])
   const { params } = request
   return {
@@ -46,100 +49,42 @@ function target(request: HttpRequest): Target {
   }
 }
 
-function createIn(context: WriteContext, actor: Actor, sampler: Sampler): Promise<ActionResult> {
-  const { admin, cluster, actions } = context
-  const body = jsonBody(actor.request.body)
-  refuseSelectors(actor.request, ['topic', 'channel', 'from'])
+function creationIn(context: WriteContext, request: HttpRequest): Plan {
+  const body = jsonBody(request.body)
+  refuseSelectors(request, ['topic', 'channel', 'from'])
   const topic = topicIn(body['topic'])
   const channel = optionalChannelIn(body['channel'])
-  if (channel !== undefined && body['from'] !== undefined) {
-    return createAt(context, actor, { topic, channel }, body['from'])
-  }
-  const creating: Action = { name: 'create_topic', topic }
-  const action: Action =
-    channel === undefined
-      ? creating
-      : { name: 'create_channel', topic, channel, notifyFirst: creating }
-  const creation = actions.run(actor, action, async () => {
-    // As in NSQ, only nsqlookupd learns the name. That is not enough if clients may not create the topic.
-    await sampler.first()
-    const needsTopic = nodeReports(sampler).some(({ node }) => node?.auto_create_topics === false)
-    if (!needsTopic) {
-      const { value, warnings } = await create(cluster, topic, channel)
-      const missed = channel === undefined ? [] : await notReached(cluster, sampler, 'repeat')
-      return { value, warnings: [...warnings, ...missed] }
-    }
-    const onNodes = await nodeResults(admin.createTopic(topic))
-    const { value, warnings } = await create(cluster, topic, channel)
-    const failed = onNodes.value.filter(({ ok }) => !ok)
-    return { value: [...value, ...failed], warnings: [...warnings, ...onNodes.warnings] }
-  })
-  if (body['from'] === undefined) return creation
-  return creation.then((result) => ({ ...result, warnings: ['from is ignored without a channel'] }))
+  const plan = creation(context, { topic, channel })
+  if (body['from'] === undefined) return plan
+  if (channel !== undefined) return creationAt(context, topic, channel, body['from'])
+  const fields = { warnings: ['from is ignored without a channel'] }
+  return { ...plan, apply: async () => ({ ...(await plan.apply()), fields }) }
 }
 
-function actionIn(request: HttpRequest): TopicAction {
+function actionIn(request: HttpRequest): (typeof ACTIONS)[number] {
   const { action: word } = jsonBody(request.body)
   const action = ACTIONS.find((known) => known === word)
   if (action === undefined) throw new HttpError(400, 'INVALID_ACTION')
   return action
 }
 
-/** Pauses, unpauses or empties. */
-export function actOn(
-  { admin, actions }: WriteContext,
-  actor: Actor,
-  action: TopicAction,
-  { topic, channel }: Target,
-): Promise<ActionResult> {
-  const name = `${action}_${channel === undefined ? 'topic' : 'channel'}`
-  return actions.run(actor, { name, topic, channel, notifiesOnFailure: true }, () =>
-    nodeResults(run(admin, action, { topic, channel })),
-  )
+export function planFor(context: WriteContext, verb: BulkRequest['action'], given: Target): Plan {
+  const { admin, cluster, sampler } = context
+  const target = withKind(sampler, given)
+  const name = `${verb}_${given.channel === undefined ? 'topic' : 'channel'}` as const
+  const action = { name, ...given, notifiesOnFailure: verb !== 'delete' }
+  if (verb === 'pause' || verb === 'unpause') return planOf(action, pausing(admin, verb, target))
+  const plan = planOf(action, discarding(admin, verb, target))
+  if (verb === 'empty') return plan
+  return { ...plan, apply: async () => withLookupds(await plan.apply(), cluster.lookupds) }
 }
 
-export function deleteOne(
-  { admin, cluster, actions }: WriteContext,
-  actor: Actor,
-  { topic, channel }: Target,
-): Promise<ActionResult> {
-  const name = `delete_${channel === undefined ? 'topic' : 'channel'}`
-  return actions.run(actor, { name, topic, channel }, async () => {
-    const { value, warnings } = await nodeResults(run(admin, 'delete', { topic, channel }))
-    const lookupds = cluster.lookupds
-      .filter(
-        (address) => !value.some(({ node, kind }) => node === address && kind === 'nsqlookupd'),
-      )
-      .map((node) => ({ node, kind: 'nsqlookupd', ok: true }) as const)
-    return { value: [...lookupds, ...value], warnings }
-  })
-}
-
-function run(
-  admin: Admin,
-  action: TopicAction | 'delete',
-  { topic, channel }: Target,
-): Promise<AdminResult> {
-  return channel === undefined
-    ? admin[`${action}Topic`](topic)
-    : admin[`${action}Channel`](topic, channel)
-}
-
-function tombstoneOne(context: WriteContext, actor: Actor): Promise<ActionResult> {
-  const { cluster, actions } = context
-  const { params, body } = actor.request
-  const topic = topicIn(tombstoneBody(body)['topic'])
-  refuseSelectors(actor.request, ['topic'])
-  const node = params['node'] ?? ''
-  const action: Action = { name: 'tombstone_topic_producer', topic, node }
-  return actions.run(actor, action, async () => {
-    // Accept only nodes of the cluster, so that users cannot make nsqadmin connect to arbitrary addresses.
-    const { value, warnings } = await cluster.nodes()
-    if (!value.some((one) => httpAddressOf(one) === node))
-      throw new HttpError(404, 'NODE_NOT_FOUND')
-    const done = await tombstone(cluster, node, topic)
-    return { value: done.value, warnings: [...warnings, ...done.warnings] }
-  })
+/** Admin lists only the nsqlookupds that have failed. */
+function withLookupds(done: Done, lookupds: readonly string[]): Done {
+  const others = lookupds
+    .filter((one) => !done.value.some(({ node, kind }) => node === one && kind === 'nsqlookupd'))
+    .map((node) => ({ node, kind: 'nsqlookupd', ok: true }) as const)
+  return { ...done, value: [...others, ...done.value] }
 }
 
 function tombstoneBody(body: Buffer): Readonly<Record<string, unknown>> {

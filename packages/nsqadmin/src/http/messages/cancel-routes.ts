@@ -1,12 +1,14 @@
 import { warningMessage } from '@tsq/admin'
-import { AdminError, callJob, cancelJob, jobHeadersOf, jobStatusOf } from '@tsq/admin/api'
+import { AdminError, callJob, jobStatusOf } from '@tsq/admin/api'
+import { cancelling, editing, replacing, restOf } from '@tsq/admin/changes'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Actor } from '../../actions/actions.ts'
-import { nodeResults } from '../../actions/cluster-admin.ts'
+import { type Plan, planOf, withWarnings } from '../../actions/plan.ts'
 import type { ActionResult, CancelResult, FoundMessage } from '../../api.ts'
-import { changeRoute, readRoute } from '../api-route.ts'
-import { strictBody, topicIn } from '../params.ts'
+import { isQueue } from '../../sampler/queues.ts'
+import { readRoute } from '../api-route.ts'
+import { changeRoutes } from '../change-route.ts'
+import { flagIn, strictBody, topicIn } from '../params.ts'
 import type { WriteContext } from '../context.ts'
 import { losslessReply } from './peek-routes.ts'
 
@@ -32,11 +34,13 @@ export function cancelRoutes(context: WriteContext): Route[] {
         query.get('body') === 'true' ? BODY_BYTES : undefined,
       ).then(losslessReply),
     ),
-    changeRoute(context.gatekeeper, 'POST', '/api/cancel', 'operator', (actor) =>
-      cancel(context, actor),
+    ...changeRoutes(context, { method: 'POST', path: '/api/cancel', role: 'operator' }, (request) =>
+      cancellation(context, request),
     ),
-    changeRoute(context.gatekeeper, 'POST', '/api/replace', 'operator', (actor) =>
-      replace(context, actor),
+    ...changeRoutes(
+      context,
+      { method: 'POST', path: '/api/replace', role: 'operator' },
+      (request) => replacement(context, request),
     ),
   ]
 }
@@ -109,58 +113,55 @@ async function find(
   }
 }
 
-async function cancel({ admin, actions }: WriteContext, actor: Actor): Promise<CancelResult> {
-  const given = strictBody(actor.request, ['topic', 'id', 'publish_id', 'node'])
+function cancellation({ admin, sampler }: WriteContext, request: HttpRequest): Plan {
+  const given = strictBody(request, ['topic', 'id', 'publish_id', 'node', 'running'])
   const topic = topicIn(given['topic'])
-  const target = targetIn(given['id'], given['publish_id'])
-  const node = nodeIn(given['node'])
-  const action = {
-    name: 'cancel_message',
-    topic,
-    detail: nameOf(target),
-    isPrivate: true,
-  }
-  let outcome: Pick<CancelResult, 'cancelled' | 'late' | 'running'> = { cancelled: [], late: [] }
-  const result = await actions.run(actor, action, async () => {
-    const { cancelled, late, running, ...done } = await cancelJob(admin, { topic, ...target }, node)
-    outcome = { cancelled, late, ...(running !== undefined && { running }) }
-    const warnings = late.map(
-      (channel) => `too late for channel ${channel}, which has delivered it`,
-    )
-    if (running !== undefined)
-      warnings.push(`the job that it has replaced is still running (${running})`)
-    return nodeResults(Promise.resolve({ ...done, warnings: [...done.warnings, ...warnings] }))
+  const ids = targetIn(given['id'], given['publish_id'])
+  const stopsRun = flagIn(given, 'running')
+  const target = { topic, ids, node: nodeIn(given['node']), isQueue: isQueue(sampler, topic) }
+  const action = { name: 'cancel_message', topic, detail: nameOf(ids), isPrivate: true } as const
+  return planOf(action, cancelling(admin, target, stopsRun), {
+    amend(done, result) {
+      const { cancelled, late, running, stopping } = result
+      const fields: Omit<CancelResult, keyof ActionResult> = {
+        cancelled,
+        late,
+        ...(running !== undefined && { running }),
+        ...(stopping !== undefined && { stopping }),
+      }
+      return { ...withWarnings(done, restOf(result)), fields }
+    },
   })
-  return { ...result, ...outcome }
 }
 
-function replace({ admin, actions }: WriteContext, actor: Actor): Promise<ActionResult> {
-  const given = strictBody(actor.request, ['topic', 'publish_id', 'body', 'defer_ms', 'key'])
+function replacement({ admin, sampler }: WriteContext, request: HttpRequest): Plan {
+  const given = strictBody(request, ['topic', 'publish_id', 'body', 'defer_ms', 'key', 'if_id'])
   const topic = topicIn(given['topic'])
-  const id = textIn('publish_id', given['publish_id'])
-  const body = textIn('body', given['body'])
+  const publishId = textIn('publish_id', given['publish_id'])
+  const target = {
+    topic,
+    publishId,
+    body: textIn('body', given['body']),
+    isQueue: isQueue(sampler, topic),
+  }
   const key = given['key'] === undefined ? undefined : textIn('key', given['key'])
-  const { defer_ms: delayMs = 0 } = given
-  if (typeof delayMs !== 'number' || delayMs < 0) throw new HttpError(400, 'INVALID_DEFER_MS')
-  return actions.run(
-    actor,
-    { name: 'replace_message', topic, detail: id, isPrivate: true },
-    async () => {
-      const { headers, warnings } = await jobHeadersOf(admin, topic, id)
-      return nodeResults(
-        admin.replace(topic, id, body, { delayMs, key, headers }).then((done) => {
-          if (done.result === 'running')
-            throw new HttpError(
-              409,
-              'MESSAGE_IN_FLIGHT',
-              {},
-              'it is in flight, and was not replaced',
-            )
-          const added =
-            done.result === 'added' ? ['added: no message with this id and key was pending'] : []
-          return { ...done, warnings: [...done.warnings, ...warnings, ...added] }
-        }),
-      )
+  const { defer_ms: delayMs } = given
+  if (delayMs !== undefined && (typeof delayMs !== 'number' || delayMs < 0))
+    throw new HttpError(400, 'INVALID_DEFER_MS')
+  const action = { name: 'replace_message', topic, detail: publishId, isPrivate: true } as const
+  if (given['if_id'] !== undefined) {
+    if (key !== undefined) throw new HttpError(400, 'UNSUPPORTED_ARG', {}, 'if_id keeps the key')
+    return planOf(
+      action,
+      editing(admin, { ...target, ifId: idIn(given['if_id'], 'if_id'), delayMs }),
+    )
+  }
+  return planOf(action, replacing(admin, target, { delayMs, key }), {
+    amend(done, { result }) {
+      if (result === 'running')
+        throw new HttpError(409, 'MESSAGE_IN_FLIGHT', {}, 'it is in flight, and was not replaced')
+      const added = 'added: no message with this id and key was pending'
+      return result === 'added' ? withWarnings(done, [added]) : done
     },
-  )
+  })
 }

@@ -1,15 +1,20 @@
 // Lists, returns and drops the dead letters of a channel.
 
 import { deadTopicName, expectedWhere, parseFailure, parseWhere } from '@tsq/broker'
-import { type PartialResult, httpAddressOf, type NodeResult } from '@tsq/admin'
-import type { Admin, DeadLetter, DeadLetterFilter } from '@tsq/admin/api'
+import { httpAddressOf } from '@tsq/admin'
+import type { Admin, DeadLetter } from '@tsq/admin/api'
+import { groupDeadLetters, type LettersOnNode, settlingDead } from '@tsq/admin/changes'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Actor } from '../../actions/actions.ts'
-import { messageOf, nodeResults, orAbsent } from '../../actions/cluster-admin.ts'
-import type { DeadChoice, DeadLetters, DeadRequest, DeadResult, PeekedMessage } from '../../api.ts'
-import { changeRoute, readRoute } from '../api-route.ts'
+import { messageOf, orAbsent } from '../../actions/cluster-admin.ts'
+import { type Plan, planOf } from '../../actions/plan.ts'
+import type { DeadChoice, DeadLetters, DeadRequest, PeekedMessage } from '../../api.ts'
+import type { DeadGroupList } from '../../queue-api.ts'
+import { withKind } from '../../sampler/queues.ts'
+import { readRoute } from '../api-route.ts'
+import { changeRoutes } from '../change-route.ts'
 import { channelIn, integerParam, strictBody, topicIn } from '../params.ts'
+import { checkAbsence } from '../queues/absence.ts'
 import { textIn } from './cancel-routes.ts'
 import { losslessReply } from './peek-routes.ts'
 import type { WriteContext } from '../context.ts'
@@ -26,7 +31,12 @@ export function deadRoutes(context: WriteContext): Route[] {
     readRoute(gatekeeper, '/api/dead', 'operator', (request) =>
       show(admin, request).then(losslessReply),
     ),
-    changeRoute(gatekeeper, 'POST', '/api/dead', 'operator', (actor) => settle(context, actor)),
+    readRoute(gatekeeper, '/api/dead/groups', 'operator', (request) =>
+      group(admin, request).catch(checkAbsence(context)),
+    ),
+    ...changeRoutes(context, { method: 'POST', path: '/api/dead', role: 'operator' }, (request) =>
+      settling(context, request),
+    ),
   ]
 }
 
@@ -55,6 +65,14 @@ async function show(admin: Admin, request: HttpRequest): Promise<DeadLetters> {
   }
 }
 
+async function group(admin: Admin, { query }: HttpRequest): Promise<DeadGroupList> {
+  const { where } = filterIn({ where: query.get('where') || undefined })
+  const topic = topicIn(query.get('topic'))
+  const result = await groupDeadLetters(admin, topic, channelIn(query.get('channel')), where)
+  const { groups, count, complete } = result
+  return { groups, count, complete, message: messageOf({ ...result, absent: [] }) }
+}
+
 function asMessage({ timestampNs, body, bodyBytes, ...rest }: DeadLetter): PeekedMessage {
   return {
     ...rest,
@@ -78,15 +96,16 @@ export function filterIn({ why, where }: Readonly<Record<string, unknown>>): Dea
   return { ...(isFailure ? { why } : {}), ...(isWhere ? { where } : {}) }
 }
 
-async function settle(context: WriteContext, actor: Actor): Promise<DeadResult> {
-  const { admin, actions } = context
-  const json = strictBody(actor.request, [
+function settling(context: WriteContext, request: HttpRequest): Plan {
+  const { admin, sampler } = context
+  const json = strictBody(request, [
     'action',
     'topic',
     'channel',
     'why',
     'where',
     'publish_id',
+    'error',
     'letters',
     'limit',
   ])
@@ -99,45 +118,58 @@ async function settle(context: WriteContext, actor: Actor): Promise<DeadResult> 
     json['publish_id'] === undefined ? undefined : textIn('publish_id', json['publish_id'])
   const letters = lettersIn(json['letters'])
   const limit = limitIn(json)
+  const error = json['error'] === undefined ? undefined : textIn('error', json['error'])
+  if (error !== undefined && (letters ?? publishId ?? filter.why) !== undefined)
+    throw new HttpError(
+      400,
+      'UNSUPPORTED_ARG',
+      {},
+      'error can be combined only with where and limit',
+    )
   const selectors = [
     filter.why,
     filter.where,
     publishId,
+    error,
     ...(letters ?? []).map(({ id }) => id),
     limit && `limit ${limit}`,
   ]
   const detail = selectors.filter(Boolean).join(' ') || 'all'
-  const action = { name: `${verb}_dead`, topic, channel, detail, isPrivate: true }
-  let left = 0
-  const settlePart = (part: DeadLetterFilter): Promise<PartialResult<NodeResult[]>> => {
-    const options = { ...filter, ...part, publishId, limit, timeLimitMs: MAX_MS }
-    return nodeResults(admin[`${verb}DeadLetters`](topic, channel, options), (done) => {
-      left += done.left
-      return { count: done.count }
-    })
-  }
-  const result = await actions.run(actor, action, async () => {
-    const parts = letters === undefined ? [{}] : await byNode(context, topic, letters)
-    const responses = await Promise.all(parts.map(settlePart))
-    return {
-      value: responses.flatMap(({ value }) => value),
-      warnings: [...new Set(responses.flatMap(({ warnings }) => warnings))],
-    }
+  const selection = { ...filter, publishId, error, limit, timeLimitMs: MAX_MS }
+  const change = settlingDead(admin, verb, withKind(sampler, { topic, channel }), {
+    ...selection,
+    letters: letters && byNode(letters),
   })
-  return { ...result, left }
+  const plan = planOf({ name: `${verb}_dead`, topic, channel, detail, isPrivate: true }, change, {
+    counts: ({ count }) => ({ count }),
+    amend: (done, { left }) => ({ ...done, fields: { left } }),
+  })
+  return {
+    ...plan,
+    preview: () => checkNodes(context, topic, letters).then(() => plan.preview()),
+    apply: async () => {
+      await checkNodes(context, topic, letters)
+      return { fields: { left: 0 }, ...(await plan.apply()) }
+    },
+  }
+}
+
+function byNode(letters: NonNullable<DeadRequest['letters']>): LettersOnNode[] {
+  return [...new Set(letters.map(({ node }) => node))].map((node) => ({
+    node,
+    ids: letters.filter((one) => one.node === node).map(({ id }) => id),
+  }))
 }
 
 /** Checks all nodes first, so that a request with one wrong address changes nothing. */
-async function byNode(
+async function checkNodes(
   { cluster }: WriteContext,
   topic: string,
-  letters: NonNullable<DeadRequest['letters']>,
-): Promise<DeadLetterFilter[]> {
+  letters: DeadRequest['letters'],
+): Promise<void> {
+  if (letters === undefined) return
   const known = new Set((await cluster.topicNodes(topic)).value.map(httpAddressOf))
-  return [...new Set(letters.map(({ node }) => node))].map((node) => {
-    if (!known.has(node)) throw new HttpError(404, 'NODE_NOT_FOUND')
-    return { node, ids: letters.filter((one) => one.node === node).map(({ id }) => id) }
-  })
+  if (!letters.every(({ node }) => known.has(node))) throw new HttpError(404, 'NODE_NOT_FOUND')
 }
 
 function limitIn({ limit, letters }: Readonly<Record<string, unknown>>): number | undefined {

@@ -9,6 +9,8 @@ import {
 } from '@tsq/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
+import type { Plan } from '../../actions/plan.ts'
+import { changeRoutes } from '../change-route.ts'
 import { type MessageHeaders, messageHeadersIn } from './message-headers.ts'
 import { topicIn, jsonBody } from '../params.ts'
 import type { WriteContext } from '../context.ts'
@@ -21,27 +23,40 @@ const MAX_REQUEST_BYTES = 2 * MAX_MESSAGE_BYTES
 export const PUBLISH_FIELDS = ['topic', 'node', 'body', 'body_base64', 'defer_ms', 'key', 'headers']
 
 /** `POST /api/publish`: one message to one node. */
-export function publishRoutes({ cluster, gatekeeper, actions }: WriteContext): Route[] {
-  return [
-    {
-      method: 'POST',
-      path: '/api/publish',
-      maxBodyBytes: MAX_REQUEST_BYTES,
-      bodyTooBig: { status: 413, message: 'MESSAGE_TOO_BIG' },
-      guard: (request) => void gatekeeper.mayChange(request, 'operator'),
-      handle: async (request) => {
-        const message = publishIn(request)
-        const { topic, node, warnings } = message
-        const actor = { request, identity: gatekeeper.identify(request) }
-        const action = { name: 'publish', topic, node, isPrivate: true }
-        const result = await actions.run(actor, action, async () => {
-          const nodes = await nodesFor(cluster, topic, node)
-          return { value: [await publishTo(cluster, nodes, message)], warnings: [] }
-        })
-        return warnings.length === 0 ? result : { ...result, warnings }
-      },
+export function publishRoutes(context: WriteContext): Route[] {
+  const declaration = {
+    method: 'POST',
+    path: '/api/publish',
+    role: 'operator',
+    maxBodyBytes: MAX_REQUEST_BYTES,
+    bodyTooBig: { status: 413, message: 'MESSAGE_TOO_BIG' },
+  } as const
+  return changeRoutes(context, declaration, (request) => publishing(context, publishIn(request)))
+}
+
+function publishing({ cluster }: WriteContext, message: Publish): Plan {
+  const { topic, node, warnings: notes } = message
+  return {
+    action: { name: 'publish', topic, node, isPrivate: true },
+    async preview() {
+      await nodesFor(cluster, topic, node)
+      return {
+        effect: 'change',
+        summary: `Publishes 1 message to topic ${topic}.`,
+        notes,
+        gaps: [],
+      }
     },
-  ]
+    async apply() {
+      const result = await publishTo(cluster, await nodesFor(cluster, topic, node), message)
+      return {
+        value: [result],
+        warnings: [],
+        outcome: { status: 'done', summary: `Published to ${result.node}.`, notes, gaps: [] },
+        fields: notes.length === 0 ? {} : { warnings: notes },
+      }
+    },
+  }
 }
 
 interface Publish {

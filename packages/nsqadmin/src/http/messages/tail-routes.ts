@@ -22,6 +22,8 @@ import {
 import { asHttpError } from '../../actions/actions.ts'
 import type { Audit } from '../../actions/audit.ts'
 import type { Gatekeeper } from '../../auth/gatekeeper.ts'
+import { absencesOf } from '../../sampler/absences.ts'
+import type { Sampler } from '../../sampler/sampler.ts'
 import type { EventStreams } from '../event-stream.ts'
 import { integerParam, topicIn } from '../params.ts'
 import { Tail } from './tail.ts'
@@ -31,6 +33,7 @@ const MAX_NODES = 100
 
 interface TailContext {
   readonly cluster: ClusterInfo
+  readonly sampler: Sampler
   readonly gatekeeper: Gatekeeper
   readonly audit: Audit
   /** Tails have a limit of their own, because each costs a channel on every node. */
@@ -86,6 +89,10 @@ async function open(context: TailContext, request: HttpRequest): Promise<HttpStr
     for (const node of unchecked) {
       const text = `${httpAddressOf(node)} is excluded from the tail: cannot confirm that ${topic} has a channel there`
       viewer.send('problem', { message: text })
+    }
+    for (const { node } of absencesOf(context.sampler)) {
+      if (!nodes.some((one) => httpAddressOf(one) === node))
+        viewer.send('problem', { message: `${node} is away, and is not tailed when it returns` })
     }
     const target = { topic, addresses, tls, secret }
     const tail = new Tail(viewer, { ...target, filter, rate, logger, isAuthorized })

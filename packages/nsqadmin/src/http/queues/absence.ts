@@ -4,7 +4,7 @@ import { HttpError } from '@tsq/daemon'
 
 import { asHttpError } from '../../actions/actions.ts'
 import { notReached } from '../../actions/cluster-admin.ts'
-import type { QueueContext } from '../context.ts'
+import type { WriteContext } from '../context.ts'
 
 const ABSENT = new Set(['TOPIC_NOT_FOUND', 'CHANNEL_NOT_FOUND'])
 
@@ -12,7 +12,7 @@ const ABSENT = new Set(['TOPIC_NOT_FOUND', 'CHANNEL_NOT_FOUND'])
 export function checkAbsence({
   cluster,
   sampler,
-}: QueueContext): (error: unknown) => Promise<never> {
+}: WriteContext): (error: unknown) => Promise<never> {
   return async (error) => {
     const failure = asHttpError(error)
     if (!ABSENT.has(failure.message)) throw failure

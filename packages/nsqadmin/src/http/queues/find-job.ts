@@ -4,12 +4,12 @@ import { warningMessage } from '@tsq/admin'
 import { type Admin, AdminError, callJob } from '@tsq/admin/api'
 
 import type { FoundJob, JobAddress, JobDetail } from '../../queue-api.ts'
-import type { QueueContext } from '../context.ts'
+import type { WriteContext } from '../context.ts'
 import { jobDetailOf } from './job-views.ts'
 
 const BODY_BYTES = 64 * 1024
 
-export async function findJob({ admin }: QueueContext, address: JobAddress): Promise<FoundJob> {
+export async function findJob({ admin }: WriteContext, address: JobAddress): Promise<FoundJob> {
   const { id, run } = address
   const latest = await lookUp(admin, address, { id })
   if (run === undefined || run === latest.job?.id) return latest

@@ -1,9 +1,9 @@
 // Converts a listed message, or nsqd's answer about a job, to a job in nsqadmin's API.
 
 import { type AnswerOfNode, jobStatusOf, type ListedMessage } from '@tsq/admin/api'
-import { addedMsOf } from '@tsq/protocol'
+import { addedMsOf, type JobView } from '@tsq/protocol'
 
-import type { JobDetail, JobFacts, ListedJob } from '../../queue-api.ts'
+import type { ChildJob, JobDetail, JobFacts, ListedJob } from '../../queue-api.ts'
 
 export function listedJobOf(message: ListedMessage): ListedJob {
   const { node, id, attempts, headers, due, client, body, timestampNs } = message
@@ -48,9 +48,16 @@ export function jobDetailOf(answer: AnswerOfNode, channel: string): JobDetail {
     progress_json: job.progress_json,
     result_json: job.result_json,
     result_error: job.result_error,
+    children: job.children,
+    parent: job.parent,
     running: running && { id: running.id, client: running.client },
     content: body && { headers, ...bodyOf(body, bodyBytes) },
   }
+}
+
+export function childOf(child: JobView): ChildJob {
+  const { message_id: id, state, name, error, result_json, progress_json } = child
+  return { id, state, name, error, result_json, progress_json }
 }
 
 function factsOf(message: ListedMessage): JobFacts {
@@ -61,6 +68,7 @@ function factsOf(message: ListedMessage): JobFacts {
   return {
     state,
     publish_id: textOf(headers['##id']),
+    children: message.children,
     outcome: record?.outcome,
     added:
       timeOf(record?.added ?? dead['##dead_added']) ?? addedMsOf(headers['##added'], publishedMs),

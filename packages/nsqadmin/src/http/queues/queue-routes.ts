@@ -1,16 +1,20 @@
 // Lists the queues, and counts the jobs of one.
 
+import { warningMessage } from '@tsq/admin'
+import { callAboutSchedules } from '@tsq/admin/api'
 import type { HttpRequest, Route } from '@tsq/daemon'
 
 import { messageOf, notReached } from '../../actions/cluster-admin.ts'
-import type { CurrentCounts, QueueSummaries } from '../../queue-api.ts'
+import type { CurrentCounts, QueueSchedules, QueueSummaries } from '../../queue-api.ts'
 import { queueSummaries } from '../../sampler/queues.ts'
 import { readRoute } from '../api-route.ts'
-import type { QueueContext } from '../context.ts'
+import type { WriteContext } from '../context.ts'
 import { channelIn, topicIn } from '../params.ts'
 import { checkAbsence } from './absence.ts'
 
-export function queueRoutes(context: QueueContext): Route[] {
+const SCHEDULES_PER_PAGE = 50
+
+export function queueRoutes(context: WriteContext): Route[] {
   const { cluster, gatekeeper, sampler } = context
   /** All users share one response per sample. */
   let shared: { sampledAt: number; response: Promise<QueueSummaries> } | undefined
@@ -25,13 +29,31 @@ export function queueRoutes(context: QueueContext): Route[] {
   }
   return [
     { ...readRoute(gatekeeper, '/api/summary/queues', 'viewer', summaries), quiet: true },
+    // Their ids and data are the application's, which viewers may not see.
+    readRoute(gatekeeper, '/api/queue-schedules', 'operator', (request) =>
+      listSchedules(context, request).catch(checkAbsence(context)),
+    ),
     readRoute(gatekeeper, '/api/counts', 'viewer', (request) =>
       count(context, request).catch(checkAbsence(context)),
     ),
   ]
 }
 
-async function count({ admin }: QueueContext, { query }: HttpRequest): Promise<CurrentCounts> {
+async function listSchedules(
+  { admin }: WriteContext,
+  { query }: HttpRequest,
+): Promise<QueueSchedules> {
+  const { schedule_page: page, warnings } = await callAboutSchedules(admin, {
+    op: 'list_schedules',
+    topic: topicIn(query.get('topic')),
+    prefix: query.get('prefix') || undefined,
+    after: query.get('after') || undefined,
+    limit: SCHEDULES_PER_PAGE,
+  })
+  return { ...page!, message: warningMessage(warnings) }
+}
+
+async function count({ admin }: WriteContext, { query }: HttpRequest): Promise<CurrentCounts> {
   const topic = topicIn(query.get('topic'))
   const counts = await admin.countMessages(topic, channelIn(query.get('channel')))
   return {

@@ -2,10 +2,11 @@
 
 import { goJson, HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
 
-import type { History as HistoryResponse } from '../../api.ts'
+import type { Absences, History as HistoryResponse } from '../../api.ts'
 import type { Gatekeeper } from '../../auth/gatekeeper.ts'
 import type { History } from '../../history/history.ts'
 import type { Field, HistorySeries } from '../../history/series.ts'
+import { absencesOf } from '../../sampler/absences.ts'
 import type { Sampler } from '../../sampler/sampler.ts'
 import { nodeSummaries, overview, topicDetail, topicSummaries } from '../../sampler/views.ts'
 import { channelIn, topicIn } from '../params.ts'
@@ -37,6 +38,9 @@ export function summaryRoutes({ sampler, history, gatekeeper }: SummaryContext):
       return detail
     }),
     get('summary/nodes', () => shared.get('nodes', () => nodeSummaries(sampler))),
+    get('summary/absent', () =>
+      shared.get('absent', (): Absences => ({ nodes: absencesOf(sampler) })),
+    ),
     get('history', ({ query }) => {
       const range = rangeIn(query.get('range'))
       const series = seriesFor(history, query.get('topic'), query.get('channel'), query.get('node'))

@@ -1,15 +1,12 @@
-// API calls that change the cluster. Each returns the result per node.
+// The requests that change the cluster. Each can be previewed before it is sent.
 
 import type {
-  ActionResult,
-  FilterEffect,
   BulkRequest,
-  BulkResult,
   CancelRequest,
-  CancelResult,
   DeadRequest,
-  DeadResult,
   FoundMessage,
+  Outcome,
+  Preview,
   PromoteRequest,
   PublishRequest,
   ReplaceRequest,
@@ -19,9 +16,39 @@ import type {
 } from '../../../src/api.ts'
 import type { RerunRequest } from '../../../src/queue-api.ts'
 import { channelPath, nodePath, topicPath } from '../lib/routes.ts'
-import { get, post, put, remove } from './client.ts'
+import { ApiFailure, apiUrl, get, request } from './client.ts'
 
-export type QueueAction = 'pause' | 'unpause' | 'empty' | 'delete'
+export interface Change {
+  readonly method: 'POST' | 'PUT' | 'DELETE'
+  readonly path: string
+  readonly params?: Readonly<Record<string, string | undefined>>
+  readonly body?: unknown
+}
+
+/** A proxy's own errors, which it also sends when nsqadmin is still at work. */
+const GATEWAY_ERROR = /^50[234] /
+const UNANSWERED =
+  'No answer has come from nsqadmin, so the change may or may not have been made. Nothing will be sent later. Check the audit log before you repeat it.'
+
+export function preview({ method, path, params, body }: Change): Promise<Preview> {
+  return request(method, apiUrl(`/preview${path}`, params), body)
+}
+
+export async function send({ method, path, params, body }: Change): Promise<Outcome> {
+  try {
+    return (await request<{ outcome: Outcome }>(method, apiUrl(path, params), body)).outcome
+  } catch (error) {
+    if (error instanceof ApiFailure && error.status >= 400 && !GATEWAY_ERROR.test(error.message))
+      throw error
+    throw new ApiFailure(0, UNANSWERED)
+  }
+}
+
+function post(path: string, body: unknown): Change {
+  return { method: 'POST', path, body }
+}
+
+export type QueueAction = BulkRequest['action']
 
 /** A topic, or one channel of it. */
 export interface Queue {
@@ -29,16 +56,13 @@ export interface Queue {
   readonly channel?: string
 }
 
-function queuePath({ topic, channel }: Queue): string {
-  return channel === undefined ? topicPath(topic) : channelPath(topic, channel)
-}
-
-export function act(action: QueueAction, queue: Queue): Promise<ActionResult> {
-  return action === 'delete' ? remove(queuePath(queue)) : post(queuePath(queue), { action })
+export function act(action: QueueAction, { topic, channel }: Queue): Change {
+  const path = channel === undefined ? topicPath(topic) : channelPath(topic, channel)
+  return action === 'delete' ? { method: 'DELETE', path } : post(path, { action })
 }
 
 /** @param from the channel's start position; new messages only by default. */
-export function createQueue({ topic, channel = '' }: Queue, from?: string): Promise<ActionResult> {
+export function createQueue({ topic, channel = '' }: Queue, from?: string): Change {
   return post('/topics', { topic, channel, from })
 }
 
@@ -46,53 +70,35 @@ export function createQueue({ topic, channel = '' }: Queue, from?: string): Prom
 export function changeSettings(
   { topic, channel }: Queue,
   change: Readonly<Record<string, string | null>>,
-): Promise<ActionResult> {
-  return put('/settings', { topic, channel }, change)
+): Change {
+  return { method: 'PUT', path: '/settings', params: { topic, channel }, body: change }
 }
 
-export function filterEffect({ topic, channel }: Queue, filter: string): Promise<FilterEffect> {
-  return get('/settings/filter', { topic, channel, filter })
+export function tombstone(topic: string, node: string): Change {
+  return { method: 'DELETE', path: nodePath(node), body: { topic } }
 }
 
-export function seek(request: SeekRequest): Promise<ActionResult> {
-  return post('/seek', request)
-}
-
-export function tombstone(topic: string, node: string): Promise<ActionResult> {
-  return remove(nodePath(node), { topic })
-}
-
-export function actOnMany(request: BulkRequest): Promise<BulkResult> {
-  return post('/bulk', request)
-}
-
-export function publish(request: PublishRequest): Promise<ActionResult> {
-  return post('/publish', request)
-}
-
-export function cancelMessage(request: CancelRequest): Promise<CancelResult> {
-  return post('/cancel', request)
-}
-
-export function promoteMessage(request: PromoteRequest): Promise<ActionResult> {
-  return post('/promote', request)
-}
-
-export function rerunJob(request: RerunRequest): Promise<ActionResult> {
-  return post('/rerun', request)
-}
-
-export function replaceMessage(request: ReplaceRequest): Promise<ActionResult> {
-  return post('/replace', request)
-}
-
-export function settleDead(request: DeadRequest): Promise<DeadResult> {
-  return post('/dead', request)
-}
+export const seek = (body: SeekRequest): Change => post('/seek', body)
+export const actOnMany = (body: BulkRequest): Change => post('/bulk', body)
+export const publish = (body: PublishRequest): Change => post('/publish', body)
+export const cancelMessage = (body: CancelRequest): Change => post('/cancel', body)
+export const promoteMessage = (body: PromoteRequest): Change => post('/promote', body)
+export const rerunJob = (body: RerunRequest): Change => post('/rerun', body)
+export const replaceMessage = (body: ReplaceRequest): Change => post('/replace', body)
+export const settleDead = (body: DeadRequest): Change => post('/dead', body)
 
 export type ScheduleAction = 'run' | 'pause' | 'unpause' | 'delete'
 
 const schedulePath = (name: string): string => `/schedules/${encodeURIComponent(name)}`
+
+export function setSchedule(name: string, body: ScheduleRequest): Change {
+  return { method: 'PUT', path: schedulePath(name), body }
+}
+
+export function actOnSchedule(action: ScheduleAction, name: string): Change {
+  const path = schedulePath(name)
+  return action === 'delete' ? { method: 'DELETE', path } : post(path, { action })
+}
 
 export function findMessage(topic: string, id: string, withBody: boolean): Promise<FoundMessage> {
   return get('/message', { topic, any_id: id, body: String(withBody) })
@@ -103,18 +109,10 @@ export function readSchedule(name: string): Promise<ScheduleRow> {
   return get(schedulePath(name))
 }
 
-export function setSchedule(name: string, request: ScheduleRequest): Promise<ActionResult> {
-  return put(schedulePath(name), {}, request)
-}
-
-export function actOnSchedule(action: ScheduleAction, name: string): Promise<ActionResult> {
-  return action === 'delete' ? remove(schedulePath(name)) : post(schedulePath(name), { action })
-}
-
 export function logIn(user: string, password: string): Promise<unknown> {
-  return post('/login', { user, password })
+  return request('POST', apiUrl('/login'), { user, password })
 }
 
 export function logOut(): Promise<unknown> {
-  return post('/logout', {})
+  return request('POST', apiUrl('/logout'), {})
 }

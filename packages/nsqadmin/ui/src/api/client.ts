@@ -17,6 +17,23 @@ export class ApiFailure extends Error {
     super(message)
     this.status = status
   }
+
+  get isDenied(): boolean {
+    return this.status === 401 || this.status === 403
+  }
+}
+
+const logins = new EventTarget()
+
+/** Says that the login may have ended or changed. */
+export function doubtLogin(): void {
+  logins.dispatchEvent(new Event('doubt'))
+}
+
+/** Returns a function that removes the listener. */
+export function onLoginDoubt(listener: () => void): () => void {
+  logins.addEventListener('doubt', listener)
+  return () => logins.removeEventListener('doubt', listener)
 }
 
 let csrfToken = ''
@@ -35,7 +52,11 @@ export function apiUrl(
   return `${basePath}/api${path}${search === '' ? '' : `?${search}`}`
 }
 
-async function request<Result>(method: string, url: string, body?: unknown): Promise<Result> {
+export async function request<Result>(
+  method: string,
+  url: string,
+  body?: unknown,
+): Promise<Result> {
   const isWrite = method !== 'GET'
   const response = await send(url, {
     method,
@@ -47,6 +68,7 @@ async function request<Result>(method: string, url: string, body?: unknown): Pro
     ...(body !== undefined && { body: JSON.stringify(body) }),
     signal: AbortSignal.timeout(TIMEOUT_MS),
   })
+  if ([401, 403].includes(response.status) && url !== apiUrl('/session')) doubtLogin()
   const text = await response.text()
   let parsed: unknown
   try {
@@ -84,7 +106,10 @@ async function send(url: string, init: RequestInit): Promise<Response> {
   try {
     return await fetch(url, init)
   } catch {
-    throw new ApiFailure(0, 'ERROR: failed to connect to nsqadmin')
+    throw new ApiFailure(
+      0,
+      'nsqadmin cannot be reached. Check your connection, and that it is running.',
+    )
   }
 }
 
@@ -93,20 +118,4 @@ export function get<Result>(
   params?: Readonly<Record<string, string | undefined>>,
 ): Promise<Result> {
   return request('GET', apiUrl(path, params))
-}
-
-export function post<Result>(path: string, body: unknown): Promise<Result> {
-  return request('POST', apiUrl(path), body)
-}
-
-export function put<Result>(
-  path: string,
-  params: Readonly<Record<string, string | undefined>>,
-  body: unknown,
-): Promise<Result> {
-  return request('PUT', apiUrl(path, params), body)
-}
-
-export function remove<Result>(path: string, body?: unknown): Promise<Result> {
-  return request('DELETE', apiUrl(path), body)
 }

@@ -3,6 +3,7 @@
 import { type QueryFilters, queryOptions } from '@tanstack/react-query'
 
 import type {
+  Absences,
   AuditLog,
   DeadChoice,
   DeadLetters,
@@ -21,11 +22,14 @@ import type {
   TopicSummaries,
 } from '../../../src/api.ts'
 import type {
+  ChildPage,
   CurrentCounts,
+  DeadGroupList,
   FoundJob,
   JobAddress,
   JobPage,
   JobState,
+  QueueSchedules,
   QueueSummaries,
 } from '../../../src/queue-api.ts'
 import { channelPath, nodePath, topicPath } from '../lib/routes.ts'
@@ -39,16 +43,26 @@ import type {
   TopicResponse,
 } from './responses.ts'
 
+const SESSION_CHECK_MS = 5_000
+const NEW_TOPIC_CHECK_MS = 3_000
+
 const live = { meta: { live: true } }
+
+/** For a query that makes nsqd read all of a channel's messages, which is too expensive for every refresh. */
+const scanning = { meta: { minAgeMs: 15_000 } }
 
 function liveQuery<Data>(queryKey: readonly unknown[], ...request: Parameters<typeof get>) {
   return queryOptions({ queryKey, queryFn: () => get<Data>(...request), ...live })
 }
 
-/** Matches the live queries, and those whose key starts with one of `kinds`. */
+/** Matches the live queries, those that scan and are old enough, and those whose key starts with one of `kinds`. */
 export function liveQueries(...kinds: readonly unknown[]): QueryFilters {
   return {
-    predicate: ({ meta, queryKey }) => meta?.['live'] === true || kinds.includes(queryKey[0]),
+    predicate: ({ meta, queryKey, state }) =>
+      meta?.['live'] === true ||
+      kinds.includes(queryKey[0]) ||
+      Date.now() - Math.max(state.dataUpdatedAt, state.errorUpdatedAt) >=
+        Number(meta?.['minAgeMs']),
   }
 }
 
@@ -59,10 +73,15 @@ export const sessionQuery = queryOptions({
     setCsrfToken(session.csrf_token)
     return session
   },
-  staleTime: Infinity,
+  // A login can expire, or change in another tab or at a proxy, without any request being refused.
+  staleTime: 0,
+  refetchOnWindowFocus: true,
+  refetchInterval: ({ state }) => (state.data?.mode === 'open' ? false : SESSION_CHECK_MS),
 })
 
 export const overviewQuery = liveQuery<Overview>(['overview'], '/overview')
+
+export const absencesQuery = liveQuery<Absences>(['absences'], '/summary/absent')
 
 export const schedulesQuery = liveQuery<Schedules>(['schedules'], '/schedules')
 
@@ -80,12 +99,13 @@ export function channelQuery(topic: string, channel: string) {
   return liveQuery<ChannelResponse>(['channel', topic, channel], channelPath(topic, channel))
 }
 
-/** Fetched once per visit, because it changes only with nsqd's version. */
+/** Fetched once per visit, because it changes only with nsqd's version, unless no node has the topic yet. */
 export function featuresQuery(topic: string) {
   return queryOptions({
     queryKey: ['features', topic],
     queryFn: () => get<Features>('/features', { topic }),
     staleTime: Infinity,
+    refetchInterval: ({ state }) => (state.data?.nodes.length ? false : NEW_TOPIC_CHECK_MS),
   })
 }
 
@@ -102,8 +122,7 @@ export function deadQuery(topic: string, channel: string, choice: DeadChoice = {
   return queryOptions({
     queryKey: ['dead', topic, channel, choice],
     queryFn: () => get<DeadLetters>('/dead', { topic, channel, ...choice }),
-    // A filter makes nsqd scan all dead letters, which is too expensive to repeat every few seconds.
-    ...(Object.keys(choice).length === 0 ? live : {}),
+    ...(Object.keys(choice).length === 0 ? live : scanning),
   })
 }
 
@@ -116,22 +135,41 @@ export function countsQuery(topic: string, channel: string) {
   })
 }
 
-/** The jobs that a list shows. An empty filter matches all. */
-export interface JobSelection extends Required<Queue> {
-  readonly state: JobState | 'pending'
-  readonly where: string
-  readonly name: string
+export function deadGroupsQuery(topic: string, channel: string) {
+  return queryOptions({
+    queryKey: ['dead-groups', topic, channel],
+    queryFn: () => get<DeadGroupList>('/dead/groups', { topic, channel }),
+    ...scanning,
+  })
 }
 
-/** A page of jobs. It is not live with a filter, which makes nsqd read them all. */
+/** The jobs that a list shows. An empty text matches all. */
+export interface JobSelection extends Required<Queue> {
+  readonly state: JobState | 'pending' | 'all'
+  /** An id, a value or a filter. */
+  readonly search: string
+  /** The error of a group of dead jobs. */
+  readonly error: string
+}
+
 export function jobsQuery(of: JobSelection, after: string | undefined) {
   return queryOptions({
     queryKey: ['jobs', of, after],
     queryFn: () => get<JobPage>('/messages', { ...of, after }),
     staleTime: 0,
     gcTime: 0,
-    ...(of.where === '' && of.name === '' ? live : {}),
+    ...(of.search === '' && of.error === '' ? live : scanning),
   })
+}
+
+/** @param parent with its message id. */
+export function childrenQuery(parent: JobAddress, after: string | undefined) {
+  return liveQuery<ChildPage>(['children', parent, after], '/children', { ...parent, after })
+}
+
+export function queueSchedulesQuery(topic: string, prefix: string, after: string | undefined) {
+  const params = { topic, prefix, after }
+  return liveQuery<QueueSchedules>(['queue-schedules', params], '/queue-schedules', params)
 }
 
 export function jobQuery(address: JobAddress) {

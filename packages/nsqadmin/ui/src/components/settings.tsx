@@ -1,13 +1,13 @@
 // Shows a topic's or channel's settings with the source of each value, and changes them on every node.
 
-import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
+import { useMutation, useQuery } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
 import { Badge, Button, monoInputClass, Notice, Panel, TextInput } from '@tsq/ui'
 import { plural } from '@tsq/ui/format'
 
-import type { Settings } from '../../../src/api.ts'
-import { changeSettings, filterEffect, type Queue } from '../api/actions.ts'
-import { settingsQuery, liveQueries } from '../api/queries.ts'
+import type { Outcome, Settings } from '../../../src/api.ts'
+import { changeSettings, preview, type Queue } from '../api/actions.ts'
+import { settingsQuery } from '../api/queries.ts'
 import { channelPath } from '../lib/routes.ts'
 import {
   changeOf,
@@ -17,23 +17,24 @@ import {
   SET_HERE,
   settingsCommands,
 } from '../lib/settings.ts'
+import { useConfirm } from '../state/confirm.tsx'
 import { useMay } from '../state/session.tsx'
-import { ActionDialog } from './actions/action-dialog.tsx'
+import { useChange } from '../state/use-change.ts'
 import { Command } from './actions/command.tsx'
 import { UnsupportedNodes } from './cluster/features.tsx'
-import { Outcome } from './actions/outcome.tsx'
+import { OutcomeView } from './actions/outcome.tsx'
 import styles from './settings.module.css'
-import { errorText, QueryResult, Link, Warnings } from './ui.tsx'
+import { QueryResult, Link, Warnings } from './ui.tsx'
 
 const NO_EDITS: Edits = {}
 
-export function SettingsView({ queue }: { readonly queue: Queue }) {
+export function SettingsView({ queue, isQueue = false }: Omit<SettingsFormProps, 'settings'>) {
   const settings = useQuery(settingsQuery(queue))
   return (
     <>
       <UnsupportedNodes topic={queue.topic} feature="settings" />
       <QueryResult query={settings}>
-        {(data) => <SettingsForm queue={queue} settings={data} />}
+        {(data) => <SettingsForm queue={queue} isQueue={isQueue} settings={data} />}
       </QueryResult>
     </>
   )
@@ -41,39 +42,41 @@ export function SettingsView({ queue }: { readonly queue: Queue }) {
 
 interface SettingsFormProps {
   readonly queue: Queue
+  readonly isQueue?: boolean
   readonly settings: Settings
 }
 
-function SettingsForm({ queue, settings }: SettingsFormProps) {
-  const queries = useQueryClient()
+function SettingsForm({ queue, isQueue, settings }: SettingsFormProps) {
   const mayChange = useMay('operator')
   const [edits, setEdits] = useState(NO_EDITS)
   const count = Object.keys(edits).length
-  const saving = useMutation({
-    mutationFn: () => changeSettings(queue, changeOf(edits)),
-    onSuccess: async ({ results }) => {
-      await queries.invalidateQueries(liveQueries())
-      if (results.every(({ ok }) => ok)) setEdits(NO_EDITS)
-    },
-  })
-  const checking = useMutation({
-    mutationFn: (filter: string) => filterEffect(queue, filter),
-    onSuccess: (effect) => {
-      if (!effect.may_skip) saving.mutate()
-    },
-  })
+  const confirmAction = useConfirm()
+  const keepUnlessSaved = ({ status }: Outcome): void => {
+    if (status === 'done' || status === 'unchanged') setEdits(NO_EDITS)
+  }
+  const saving = useChange(keepUnlessSaved)
+  const checking = useMutation({ mutationFn: preview })
   const submit = (event: FormEvent): void => {
     event.preventDefault()
-    const filter = changeOf(edits)['filter'] ?? 'off'
-    checking.reset()
-    if (filter === 'off') saving.mutate()
-    else checking.mutate(filter)
+    const change = changeSettings(queue, changeOf(edits))
+    const title = 'Save, and discard what is stored?'
+    saving.reset()
+    // This callback is not called after Undo, or if the user has left the form.
+    checking.mutate(change, {
+      onSuccess({ effect }) {
+        if (effect !== 'loss') saving.send(change)
+        else confirmAction({ title, verb: 'Save and discard', change, onDone: keepUnlessSaved })
+      },
+    })
   }
   const merged = mergeSettings(settings.rows, settings.nodes)
   const groups = [
     { title: 'Topic settings', rows: merged.filter((row) => !row.of_channels) },
     {
-      title: queue.channel === undefined ? 'Defaults for its channels' : 'Channel settings',
+      title:
+        queue.channel === undefined
+          ? 'Defaults for its channels'
+          : `${isQueue ? 'Queue' : 'Channel'} settings`,
       rows: merged.filter((row) => row.of_channels),
     },
   ].filter(({ rows }) => rows.length > 0)
@@ -114,28 +117,20 @@ function SettingsForm({ queue, settings }: SettingsFormProps) {
             <Button type="submit" kind="primary" disabled={saving.isPending || checking.isPending}>
               Save {plural(count, 'change')}
             </Button>
-            <Button onClick={() => setEdits(NO_EDITS)}>Undo</Button>
+            <Button
+              disabled={saving.isPending}
+              onClick={() => {
+                checking.reset()
+                setEdits(NO_EDITS)
+              }}
+            >
+              Undo
+            </Button>
             <Command lines={settingsCommands(queue, edits)} />
           </div>
         )}
       </form>
-      {checking.isError ? <Notice tone="bad">{errorText(checking.error)}</Notice> : undefined}
-      {checking.data?.may_skip === true ? (
-        <ActionDialog
-          action={{
-            title: 'Skip waiting messages?',
-            text: `In ${queue.channel}, ${checking.data.text}. ${checking.data.message}`,
-            verb: 'Set the filter',
-            isDestructive: true,
-            run: () => saving.mutateAsync(),
-          }}
-          onClose={() => checking.reset()}
-        />
-      ) : undefined}
-      <Outcome
-        of={saving}
-        done={() => 'Saved. The change applies at once, also to waiting messages.'}
-      />
+      <OutcomeView of={checking.isError ? { error: checking.error } : saving} />
     </>
   )
 }

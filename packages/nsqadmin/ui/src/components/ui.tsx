@@ -2,6 +2,7 @@
 
 import type { MouseEvent, ReactNode } from 'react'
 import { Badge, Notice } from '@tsq/ui'
+import { plural } from '@tsq/ui/format'
 import styles from '@tsq/ui/ui.module.css'
 
 import type { Warning } from '../../../src/api.ts'
@@ -49,17 +50,18 @@ const TONES = { error: 'bad', warning: 'warn', done: 'good' } as const
 /** More notices would push the errors, and the page's content, off the screen. */
 const MAX_OPEN_NOTICES = 3
 
-/** Shows the errors and warnings, and then the notices, which are folded if there are many. */
+/** Shows the errors and warnings, and the first notices, which are the most urgent. The others are folded. */
 export function Notices({ warnings }: { readonly warnings: readonly Warning[] }) {
-  const notices = warnings.filter(({ notice }) => notice === true)
-  if (notices.length <= MAX_OPEN_NOTICES) return <NoticeList warnings={warnings} />
+  const folded = warnings.filter(({ notice }) => notice === true).slice(MAX_OPEN_NOTICES)
   return (
     <>
-      <NoticeList warnings={warnings.filter(({ notice }) => notice !== true)} />
-      <details>
-        <summary>{notices.length} notices</summary>
-        <NoticeList warnings={notices} />
-      </details>
+      <NoticeList warnings={warnings.filter((one) => !folded.includes(one))} />
+      {folded.length === 0 ? undefined : (
+        <details>
+          <summary>{plural(folded.length, 'more notice')}</summary>
+          <NoticeList warnings={folded} />
+        </details>
+      )}
     </>
   )
 }

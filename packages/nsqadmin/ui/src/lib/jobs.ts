@@ -37,8 +37,45 @@ const OPTIONS = new Map([
   ['##ttl', 'ttl'],
 ])
 
+/** By the labels of NSQ's statistics. */
+const QUEUE_WORDS = new Map([
+  ['Depth', 'Waiting'],
+  ['In flight', 'Running'],
+  ['In-Flight', 'Running'],
+  ['Deferred', 'Delayed'],
+  ['Publish', 'Added'],
+  ['Deliver', 'Started'],
+  ['Finish', 'Finished'],
+  ['Requeue', 'Retried'],
+  ['Requeued', 'Retried'],
+  ['Messages', 'Jobs'],
+  ['Messages per second', 'Jobs per second'],
+  ['Message Queues', 'Now'],
+  ['Oldest message age', 'Longest wait'],
+  ['Clients', 'Workers'],
+  ['Client Host', 'Worker'],
+  ['Connections', 'Workers'],
+])
+
+export function queueWord(label: string): string {
+  return QUEUE_WORDS.get(label) ?? label
+}
+
 export function queueName({ topic, channel }: Pick<QueueRow, 'topic' | 'channel'>): string {
   return channel === DEFAULT_CHANNEL ? topic : `${topic}/${channel}`
+}
+
+/** Whether nsqadmin takes the text of the search box for a filter. */
+export function isFilter(search: string): boolean {
+  return /^(?:json:|header:|name\s+(?:not\s+)?in\b)/.test(search)
+}
+
+/** The search in a page's address. Links may also have `where` or `name`. */
+export function searchIn(params: URLSearchParams): string {
+  const name = params.get('name')
+  // In a filter, `=` would begin the form with one literal value.
+  const byName = name && `name in ${JSON.stringify(name).replaceAll('=', '\\u003d')}`
+  return params.get('q') ?? params.get('where') ?? byName ?? ''
 }
 
 /** A count that misses a node is shown as a lower bound, and never as 0. */
@@ -49,8 +86,14 @@ export function countText(counts: JobCounts | undefined, state: JobState): strin
   return count === null ? '–' : formatCount(count)
 }
 
+export function waitsForChildren({ state, children }: JobFacts): boolean {
+  return state === 'deferred' && children !== undefined && children.ended < children.total
+}
+
 /** A job is called finished only if a handler is known to have finished it. */
-export function stateText({ state, outcome = 'unknown' }: JobFacts): string {
+export function stateText(job: JobFacts): string {
+  const { state, outcome = 'unknown' } = job
+  if (waitsForChildren(job)) return 'waits for its children'
   if (state !== 'finished') return STATE_LABELS[state].toLowerCase()
   if (outcome === 'unknown') return 'finished or removed'
   if (outcome === 'dropped') return 'failed and dropped'

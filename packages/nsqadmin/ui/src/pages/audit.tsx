@@ -5,10 +5,12 @@ import { formatDate } from '@tsq/ui/format'
 
 import type { AuditEntry } from '../../../src/api.ts'
 import { auditQuery } from '../api/queries.ts'
+import { OUTCOME_TONES, Remarks } from '../components/actions/outcome.tsx'
 import { FilterBox } from '../components/tables/filter-box.tsx'
 import { Page } from '../components/layout/page.tsx'
 import { Table, type Column } from '../components/tables/table.tsx'
 import { QueryResult, Link, Warnings } from '../components/ui.tsx'
+import { explain } from '../lib/explain.ts'
 import { textFilter } from '../lib/tables/filter.ts'
 import { channelPath, nodePath, topicPath } from '../lib/routes.ts'
 import { useParams } from '../state/location.ts'
@@ -33,13 +35,37 @@ const COLUMNS: readonly Column<Entry>[] = [
     label: 'Result',
     isWide: true,
     sortBy: ({ ok }) => Number(ok),
-    cell: ({ ok, message }) => (
-      <>
-        <Badge tone={ok ? 'good' : 'bad'}>{ok ? 'ok' : 'failed'}</Badge> {message}
-      </>
-    ),
+    cell: (entry) => <Result {...entry} />,
   },
 ]
+
+const STATUS_LABELS = {
+  done: 'done',
+  unchanged: 'no change',
+  partial: 'partly done',
+  failed: 'failed',
+} as const
+
+/** Logins, tails and the entries of earlier releases have no outcome. */
+function Result({ ok, message, detail, outcome }: AuditEntry) {
+  if (outcome === undefined) {
+    return (
+      <>
+        <Badge tone={ok ? 'good' : 'bad'}>{ok ? 'ok' : 'failed'}</Badge> {explain(message)}
+      </>
+    )
+  }
+  const { status, summary, notes, gaps } = outcome
+  const warning = status === 'done' && notes.length > 0 ? ', with a warning' : ''
+  return (
+    <div>
+      <Badge tone={OUTCOME_TONES[status]}>{STATUS_LABELS[status] + warning}</Badge>{' '}
+      {explain(summary)}{' '}
+      {detail === undefined || summary.includes(detail) ? undefined : <code>{detail}</code>}
+      <Remarks gaps={gaps} notes={notes} />
+    </div>
+  )
+}
 
 function On({ entry: { topic, channel, node } }: { readonly entry: AuditEntry }) {
   return (
@@ -62,8 +88,8 @@ function On({ entry: { topic, channel, node } }: { readonly entry: AuditEntry })
 }
 
 function textOf(entry: AuditEntry): string {
-  const { user, remote, action, topic, channel, node, message } = entry
-  return [user, remote, action, topic, channel, node, message].join(' ')
+  const { user, remote, action, topic, channel, node, message, outcome } = entry
+  return [user, remote, action, topic, channel, node, message, outcome?.summary].join(' ')
 }
 
 export function AuditPage() {
@@ -108,6 +134,7 @@ function Entries({ entries }: { readonly entries: readonly AuditEntry[] }) {
         columns={COLUMNS}
         rows={rows}
         keyOf={({ key }) => key}
+        isStackable
       />
     </>
   )

@@ -3,7 +3,7 @@ import { useQuery } from '@tanstack/react-query'
 import { Notice } from '@tsq/ui'
 import { formatCount } from '@tsq/ui/format'
 
-import { channelQuery, deadQuery, topicDetailQuery } from '../api/queries.ts'
+import { channelQuery, deadQuery, settingsQuery, topicDetailQuery } from '../api/queries.ts'
 import type { ChannelResponse } from '../api/responses.ts'
 import { Charts } from '../components/stats/charts.tsx'
 import {
@@ -20,7 +20,8 @@ import { DeadLettersView } from '../components/messages/dead-letters.tsx'
 import { useFeatures } from '../components/cluster/features.tsx'
 import { hostColumn } from '../components/tables/host-column.tsx'
 import { Jobs } from '../components/jobs/jobs.tsx'
-import { QueueLabels } from '../components/jobs/labels.tsx'
+import { QueueLabels, StopLabels } from '../components/jobs/labels.tsx'
+import { QueueSchedules } from '../components/jobs/queue-schedules.tsx'
 import { Page, Section } from '../components/layout/page.tsx'
 import { Peek, useHasPeek } from '../components/messages/peek.tsx'
 import { QueueActions } from '../components/actions/queue-actions.tsx'
@@ -29,9 +30,9 @@ import { QueueTiles } from '../components/stats/queue-tiles.tsx'
 import { Replay } from '../components/messages/replay.tsx'
 import { SettingsView } from '../components/settings.tsx'
 import { Table, type Column } from '../components/tables/table.tsx'
-import { QueryResult, Link, Loading, PausedLabel, useViews, Warnings } from '../components/ui.tsx'
+import { QueryResult, Link, Loading, useViews, Warnings } from '../components/ui.tsx'
 import { deliveryShares } from '../lib/stats/delivery.ts'
-import { queueName } from '../lib/jobs.ts'
+import { queueName, queueWord } from '../lib/jobs.ts'
 import { maySee } from '../lib/roles.ts'
 import { channelPath, topicPath } from '../lib/routes.ts'
 import { navigate } from '../state/location.ts'
@@ -60,16 +61,23 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
   const deadLabel = dead.data?.count
     ? `Dead letters (${formatCount(dead.data.count)})`
     : 'Dead letters'
-  const { view, tabs } = useViews('Views of this channel', channelPath(topic, channel), [
-    { view: 'jobs', label: 'Jobs', isAvailable: isQueue && mayRead },
-    { view: 'overview', label: 'Overview', isAvailable: true },
-    // For a queue, this tab would repeat its list of jobs.
-    { view: 'messages', label: 'Messages', isAvailable: hasPeek && !isQueue },
-    { view: 'jobs', label: 'Jobs', isAvailable: hasDead && features.has('manage_jobs') },
-    { view: 'dead', label: deadLabel, isAvailable: hasDead },
-    { view: 'replay', label: 'Replay', isAvailable: mayAct && features.has('replay') },
-    { view: 'settings', label: 'Settings', isAvailable: features.has('settings') },
-  ])
+  const { view, tabs } = useViews(
+    `Views of this ${isQueue ? 'queue' : 'channel'}`,
+    channelPath(topic, channel),
+    [
+      { view: 'jobs', label: 'Jobs', isAvailable: isQueue && mayRead },
+      { view: 'schedules', label: 'Schedules', isAvailable: isQueue && mayRead },
+      { view: 'overview', label: 'Overview', isAvailable: true },
+      // For a queue, this tab would repeat its list of jobs.
+      { view: 'messages', label: 'Messages', isAvailable: hasPeek && !isQueue },
+      { view: 'jobs', label: 'Jobs', isAvailable: hasDead && features.has('manage_jobs') },
+      { view: 'dead', label: deadLabel, isAvailable: hasDead },
+      { view: 'replay', label: 'Replay', isAvailable: mayAct && features.has('replay') },
+      { view: 'settings', label: 'Settings', isAvailable: features.has('settings') },
+    ],
+  )
+  const isTopicPaused = useQuery(topicDetailQuery(topic)).data?.topic.paused === true
+  const heldUntil = useHold(topic, channel, features.has('settings'))
   if (!isLoaded) return <Loading />
   const paused = response.data?.paused ?? queue?.paused ?? false
   const channelTrail = [
@@ -81,7 +89,11 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
       title={isQueue ? queueName(queue) : channel}
       trail={isQueue ? [{ label: 'Queues', to: '/queues' }] : channelTrail}
       labels={
-        isQueue ? <QueueLabels queue={{ ...queue, paused }} /> : <PausedLabel isPaused={paused} />
+        isQueue ? (
+          <QueueLabels queue={{ ...queue, paused }} />
+        ) : (
+          <StopLabels paused={paused} topic_paused={isTopicPaused} held_until={heldUntil} />
+        )
       }
       actions={
         response.data === undefined ? undefined : (
@@ -89,6 +101,7 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
             queue={{ topic, channel }}
             queueName={queue && queueName(queue)}
             isPaused={response.data.paused}
+            isHeld={heldUntil !== null}
             onDeleted={() => navigate(topicPath(topic))}
           />
         )
@@ -97,9 +110,14 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
       {tabs}
       {view === 'messages' ? <Peek topic={topic} channels={[channel]} nodes={nodes} /> : undefined}
       {view === 'jobs' ? <Jobs topic={topic} channel={channel} isQueue={isQueue} /> : undefined}
+      {view === 'schedules' ? <QueueSchedules topic={topic} /> : undefined}
       {view === 'dead' ? <DeadLettersView topic={topic} channel={channel} /> : undefined}
-      {view === 'replay' ? <Replay topic={topic} channel={channel} /> : undefined}
-      {view === 'settings' ? <SettingsView queue={{ topic, channel }} /> : undefined}
+      {view === 'replay' ? (
+        <Replay topic={topic} channel={channel} queueName={queue && queueName(queue)} />
+      ) : undefined}
+      {view === 'settings' ? (
+        <SettingsView queue={{ topic, channel }} isQueue={isQueue} />
+      ) : undefined}
       {view === 'overview' ? (
         <QueryResult
           query={response}
@@ -108,25 +126,42 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
               <Notice tone="warn">The nodes of this queue are not responding.</Notice>
             ) : (
               <Notice>
-                There is no channel {channel} of {topic}.{' '}
+                No running node has a channel {channel} of {topic}.{' '}
                 <Link to={topicPath(topic)}>Go to the topic</Link>
               </Notice>
             )
           }
         >
-          {(data) => <ChannelTables response={data} at={response.dataUpdatedAt} />}
+          {(data) => (
+            <ChannelTables response={data} isQueue={isQueue} at={response.dataUpdatedAt} />
+          )}
         </QueryResult>
       ) : undefined}
     </Page>
   )
 }
 
+/** When the longest hold on any node ends; null without one. */
+function useHold(topic: string, channel: string, enabled: boolean): number | null {
+  const { data, dataUpdatedAt } = useQuery({ ...settingsQuery({ topic, channel }), enabled })
+  const ends = (data?.nodes ?? []).map(({ settings }) => Date.parse(settings['hold_until']!) || 0)
+  const end = Math.max(0, ...ends)
+  return end > dataUpdatedAt ? end : null
+}
+
+function inQueueWords<Row>(column: Column<Row>): Column<Row> {
+  const { label, band } = column
+  return { ...column, label: queueWord(label), band: band && queueWord(band) }
+}
+
 interface ChannelTablesProps {
+  readonly isQueue: boolean
   readonly response: ChannelResponse
   readonly at: number
 }
 
-function ChannelTables({ response, at }: ChannelTablesProps) {
+function ChannelTables({ response, isQueue, at }: ChannelTablesProps) {
+  const worded = <Row,>(columns: Column<Row>[]) => (isQueue ? columns.map(inQueueWords) : columns)
   const nodes = response.nodes ?? []
   const clients = response.clients ?? []
   const rates = useRates(
@@ -141,33 +176,41 @@ function ChannelTables({ response, at }: ChannelTablesProps) {
     <>
       <Warnings message={response.message} />
       <QueueTiles
+        isQueue={isQueue}
         depth={response.depth}
         clients={response.client_count}
         summary={detail?.channels.find(({ channel }) => channel === response.channel_name)}
       />
-      <Charts of={{ topic: response.topic_name, channel: response.channel_name }} />
+      <Charts
+        isQueue={isQueue}
+        of={{ topic: response.topic_name, channel: response.channel_name }}
+      />
       <Section
-        title="Channel"
+        title={isQueue ? 'By node' : 'Channel'}
         aside={<Link to={topicPath(response.topic_name)}>Go to the topic</Link>}
       >
         <Table
-          label="Channel, by node"
+          label={`${isQueue ? 'Queue' : 'Channel'}, by node`}
           prefix="nodes."
-          columns={nodeColumns(response, nodes, rates)}
+          columns={worded(nodeColumns(response, nodes, rates))}
           rows={nodes}
           keyOf={({ node }) => node}
           hasTotal
         />
       </Section>
       <LargestKeys topic={response.topic_name} channel={response.channel_name} />
-      <Section title={`Client Connections (${formatCount(clients.length)})`}>
+      <Section
+        title={`${isQueue ? 'Workers' : 'Client Connections'} (${formatCount(clients.length)})`}
+      >
         {clients.length === 0 ? (
-          <Notice>No clients connected to this channel</Notice>
+          <Notice>
+            {isQueue ? 'No worker is connected.' : 'No clients connected to this channel'}
+          </Notice>
         ) : (
           <Table
             label="Client connections"
             prefix="clients."
-            columns={clientColumns(true)}
+            columns={worded(clientColumns(true))}
             rows={clients}
             keyOf={clientKey}
             toneOf={clientTone}

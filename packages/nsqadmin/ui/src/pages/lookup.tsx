@@ -1,17 +1,20 @@
-import { useQuery, useQueryClient } from '@tanstack/react-query'
+import { useQuery } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
 import { Badge, Button, Field, Notice, Panel, TextInput } from '@tsq/ui'
 
 import { createQueue, type Queue } from '../api/actions.ts'
-import { inactiveQuery, overviewQuery, liveQueries } from '../api/queries.ts'
+import { inactiveQuery, overviewQuery } from '../api/queries.ts'
+import { OutcomeView } from '../components/actions/outcome.tsx'
+import { useAbsences } from '../components/cluster/absences.tsx'
 import { Page, Section } from '../components/layout/page.tsx'
 import { queueAction } from '../components/actions/queue-actions.tsx'
 import { Table, type Column } from '../components/tables/table.tsx'
-import { QueryResult, Link, Warnings, errorText } from '../components/ui.tsx'
+import { QueryResult, Link, Warnings } from '../components/ui.tsx'
 import { formText } from '../lib/form-text.ts'
 import { channelPath, topicPath } from '../lib/routes.ts'
 import { useConfirm } from '../state/confirm.tsx'
 import { useMay, useSession } from '../state/session.tsx'
+import { useChange } from '../state/use-change.ts'
 import styles from './lookup.module.css'
 
 export function LookupPage() {
@@ -65,34 +68,16 @@ function Lookupds({ lookupds }: { readonly lookupds: readonly string[] }) {
 }
 
 function CreateForm() {
-  const queries = useQueryClient()
-  const [notice, setNotice] = useState<{
-    readonly isGood: boolean
-    readonly text: string
-    readonly topic: string
-  }>()
-  const create = async (form: HTMLFormElement): Promise<void> => {
-    const data = new FormData(form)
+  const creating = useChange()
+  const [created, setCreated] = useState('')
+  const submit = (event: FormEvent<HTMLFormElement>): void => {
+    event.preventDefault()
+    const data = new FormData(event.currentTarget)
     const topic = formText(data, 'topic').trim()
     const channel = formText(data, 'channel').trim()
     if (topic === '' && channel === '') return
-    try {
-      const { message } = await createQueue({ topic, channel })
-      const name = channel === '' ? topic : `${topic}/${channel}`
-      setNotice({
-        isGood: message === '',
-        text: message || `${name} was created. It appears on an nsqd with its first message.`,
-        topic,
-      })
-      form.reset()
-    } catch (error) {
-      setNotice({ isGood: false, text: errorText(error), topic: '' })
-    }
-    void queries.invalidateQueries(liveQueries())
-  }
-  const submit = (event: FormEvent<HTMLFormElement>): void => {
-    event.preventDefault()
-    void create(event.currentTarget)
+    setCreated(topic)
+    creating.send(createQueue({ topic, channel }))
   }
   return (
     <Panel title="Create Topic/Channel">
@@ -107,14 +92,8 @@ function CreateForm() {
           Create
         </Button>
       </form>
-      <div role="status">
-        {notice === undefined ? undefined : (
-          <Notice tone={notice.isGood ? 'good' : 'bad'}>
-            {notice.text}{' '}
-            {notice.topic === '' ? undefined : <Link to={topicPath(notice.topic)}>View</Link>}
-          </Notice>
-        )}
-      </div>
+      <OutcomeView of={creating} />
+      {creating.data === undefined ? undefined : <Link to={topicPath(created)}>View</Link>}
     </Panel>
   )
 }
@@ -122,7 +101,7 @@ function CreateForm() {
 function Inactive() {
   const inactive = useQuery(inactiveQuery)
   return (
-    <Section title="Topics that no nsqd has">
+    <Section title="Topics that no running nsqd has">
       <QueryResult query={inactive}>
         {({ topics, message }) => (
           <>
@@ -148,9 +127,15 @@ const SHOWN = 200
 
 function InactiveTopics({ topics }: InactiveTopicsProps) {
   const names = Object.keys(topics).toSorted()
+  const isCertain = useAbsences().length === 0
   return (
     <Panel>
-      <p>A new topic appears on an nsqd with its first message. Unused ones can be deleted.</p>
+      <p>
+        A new topic appears on an nsqd with its first message.{' '}
+        {isCertain
+          ? 'Unused ones can be deleted.'
+          : 'These may also be on a missing node, with their messages.'}
+      </p>
       <ul className={styles['tree']}>
         {names.slice(0, SHOWN).map((topic) => (
           <li key={topic}>
@@ -178,7 +163,8 @@ interface DeleteButtonProps {
 function DeleteButton({ queue }: DeleteButtonProps) {
   const confirmAction = useConfirm()
   const mayDelete = useMay('admin')
-  if (!mayDelete) return undefined
+  const isCertain = useAbsences().length === 0
+  if (!mayDelete || !isCertain) return undefined
   const name = queue.channel === undefined ? queue.topic : `${queue.topic}/${queue.channel}`
   return (
     <Button

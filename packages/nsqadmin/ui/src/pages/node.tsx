@@ -36,7 +36,7 @@ export function NodePage({ node }: { readonly node: string }) {
         query={response}
         missing={
           <Notice>
-            No node {node} is known. <Link to="/nodes">All nodes</Link>
+            No node {node} is running. <Link to="/nodes">All nodes</Link>
           </Notice>
         }
       >

@@ -6,6 +6,7 @@ import { formatBytes, formatClock, formatCount, plural } from '@tsq/ui/format'
 
 import type { NodeSummary } from '../../../src/api.ts'
 import { nodeSummariesQuery, nodesQuery } from '../api/queries.ts'
+import { useAbsences } from '../components/cluster/absences.tsx'
 import { gossipColumn } from '../components/cluster/gossip.tsx'
 import { FilterBox } from '../components/tables/filter-box.tsx'
 import { Page } from '../components/layout/page.tsx'
@@ -37,9 +38,12 @@ function textOf(node: NodeInfo): string {
 
 export function NodesPage() {
   const nodes = useQuery(nodesQuery)
+  const listed = new Set(nodes.data?.nodes?.map(addressOf))
+  const unlisted = useAbsences().filter(({ node }) => !listed.has(node)).length
   const count = nodes.data?.nodes?.length
+  const total = unlisted === 0 ? '' : ` of ${formatCount((count ?? 0) + unlisted)}`
   return (
-    <Page title={count === undefined ? 'Nodes' : `Nodes (${formatCount(count)})`}>
+    <Page title={count === undefined ? 'Nodes' : `Nodes (${formatCount(count)}${total})`}>
       <QueryResult query={nodes}>
         {(data) => (
           <>

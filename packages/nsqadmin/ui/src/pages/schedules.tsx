@@ -3,26 +3,21 @@ import { useState } from 'react'
 import { Badge, Button, Notice, Row } from '@tsq/ui'
 import { formatCount, formatDate } from '@tsq/ui/format'
 
-import type { ScheduleRow } from '../../../src/api.ts'
+import type { Outcome, ScheduleRow } from '../../../src/api.ts'
 import { actOnSchedule, readSchedule, type ScheduleAction } from '../api/actions.ts'
 import { schedulesQuery } from '../api/queries.ts'
-import type { Action } from '../components/actions/action-dialog.tsx'
+import { OutcomeView } from '../components/actions/outcome.tsx'
 import { ScheduleForm } from '../components/actions/schedule-form.tsx'
 import { Page } from '../components/layout/page.tsx'
 import { type Column, Table } from '../components/tables/table.tsx'
-import { errorText, Link, PausedLabel, QueryResult, Warnings } from '../components/ui.tsx'
+import { Link, PausedLabel, QueryResult, Warnings } from '../components/ui.tsx'
 import { nodePath, topicPath } from '../lib/routes.ts'
 import { useConfirm } from '../state/confirm.tsx'
 import { useMay } from '../state/session.tsx'
 
 const SHOWN_RUNS = 3
 
-const ACTIONS: Readonly<Record<ScheduleAction, Pick<Action, 'verb' | 'text'>>> = {
-  run: { verb: 'Run', text: 'Its message is published now. Later runs stay as they are.' },
-  pause: { verb: 'Pause', text: 'Runs that are due during the pause are never published.' },
-  unpause: { verb: 'UnPause', text: 'It resumes at its next due time.' },
-  delete: { verb: 'Delete', text: 'Messages that it has published stay in their topic.' },
-}
+const VERBS = { run: 'Run', pause: 'Pause', unpause: 'Resume', delete: 'Delete' } as const
 
 const ZONE_NAMES = new Intl.DateTimeFormat(undefined, { timeZoneName: 'short' })
 
@@ -37,9 +32,13 @@ const COLUMNS: readonly Column<ScheduleRow>[] = [
     id: 'name',
     label: 'Schedule',
     sortBy: ({ name }) => name,
-    cell: ({ name, paused, error, overlaps, last = 0 }) => (
+    cell: ({ name, paused, declared, configured, error, overlaps, last = 0 }) => (
       <>
         {name} <PausedLabel isPaused={paused} />
+        {declared ? <Badge title="An application declares it">from code</Badge> : undefined}
+        {configured ? (
+          <Badge title="It is in nsqd's configuration file">from file</Badge>
+        ) : undefined}
         {error === undefined ? undefined : <Badge tone="bad">failing</Badge>}
         {overlaps !== undefined && overlaps.last > last ? (
           <Badge tone="warn">last run skipped</Badge>
@@ -63,7 +62,13 @@ const COLUMNS: readonly Column<ScheduleRow>[] = [
     label: 'Next runs',
     title: "In your browser's time zone",
     sortBy: ({ next }) => next[0] ?? Number.MAX_SAFE_INTEGER,
-    cell: ({ next }) => next.slice(0, SHOWN_RUNS).map((ms) => <div key={ms}>{withZone(ms)}</div>),
+    cell: ({ next }) => (
+      <div>
+        {next.slice(0, SHOWN_RUNS).map((ms) => (
+          <div key={ms}>{withZone(ms)}</div>
+        ))}
+      </div>
+    ),
   },
   {
     id: 'last',
@@ -102,6 +107,7 @@ export function SchedulesPage() {
   const query = useQuery(schedulesQuery)
   const mayAct = useMay('operator')
   const [edited, setEdited] = useState<Partial<ScheduleRow>>()
+  const [saved, setSaved] = useState<Outcome>()
   const reading = useMutation({ mutationFn: readSchedule, onSuccess: setEdited })
   const actions: Column<ScheduleRow> = {
     id: 'actions',
@@ -115,9 +121,18 @@ export function SchedulesPage() {
       title="Schedules"
       actions={mayAct ? <Button onClick={() => setEdited({})}>New Schedule</Button> : undefined}
     >
-      {reading.error === null ? undefined : <Notice tone="bad">{errorText(reading.error)}</Notice>}
+      <OutcomeView of={reading.isError ? { error: reading.error } : { data: saved }} />
       {edited === undefined ? undefined : (
-        <ScheduleForm key={edited.name} schedule={edited} onClose={() => setEdited(undefined)} />
+        <ScheduleForm
+          key={edited.name}
+          schedule={edited}
+          onSaved={(outcome) => {
+            reading.reset()
+            setSaved(outcome)
+            setEdited(undefined)
+          }}
+          onClose={() => setEdited(undefined)}
+        />
       )}
       <QueryResult query={query}>
         {({ schedules, message }) => (
@@ -138,6 +153,7 @@ export function SchedulesPage() {
                 columns={mayAct ? [...COLUMNS, actions] : COLUMNS}
                 rows={schedules}
                 keyOf={keyOf}
+                isStackable
               />
             )}
           </>
@@ -156,14 +172,13 @@ function Actions({ schedule: { name, paused }, onEdit }: ActionsProps) {
   const confirmAction = useConfirm()
   const mayDelete = useMay('admin')
   const button = (action: ScheduleAction) => {
-    const { verb, text } = ACTIONS[action]
-    const isDestructive = action === 'delete'
-    const run = () => actOnSchedule(action, name)
+    const verb = VERBS[action]
+    const change = actOnSchedule(action, name)
     return (
       <Button
-        kind={isDestructive ? 'danger' : 'quiet'}
+        kind={action === 'delete' ? 'danger' : 'quiet'}
         aria-label={`${verb} ${name}`}
-        onClick={() => confirmAction({ title: `${verb} ${name}?`, verb, text, isDestructive, run })}
+        onClick={() => confirmAction({ title: `${verb} ${name}?`, verb, change })}
       >
         {verb}
       </Button>

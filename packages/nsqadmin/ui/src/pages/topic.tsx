@@ -20,6 +20,7 @@ import {
   rateText,
 } from '../components/tables/columns.tsx'
 import { ChannelFilters } from '../components/tables/channel-filters.tsx'
+import { useAbsences } from '../components/cluster/absences.tsx'
 import { useFeatures } from '../components/cluster/features.tsx'
 import { hostColumn } from '../components/tables/host-column.tsx'
 import { Page, Section } from '../components/layout/page.tsx'
@@ -93,7 +94,7 @@ export function TopicPage({ topic }: { readonly topic: string }) {
           query={response}
           missing={
             <Notice>
-              There is no topic {topic}. It may have been deleted.{' '}
+              No running node has a topic {topic}. It may have been deleted.{' '}
               <Link to="/topics">All topics</Link>
             </Notice>
           }
@@ -126,6 +127,7 @@ function TopicTables({ topic, response, at }: TopicTablesProps) {
     at,
   )
   const detail = useQuery(topicDetailQuery(topic)).data
+  const isCertain = useAbsences().length === 0
   const lags = new Map((detail?.channels ?? []).map(({ channel, lag }) => [channel, lag]))
   return (
     <>
@@ -140,7 +142,8 @@ function TopicTables({ topic, response, at }: TopicTablesProps) {
       <Section title="Topic Message Queue">
         {nodes.length === 0 ? (
           <Notice>
-            No producers exist for this topic. See <Link to="/lookup">Lookup</Link>.
+            {isCertain ? 'No producers exist for this topic.' : 'No running node has this topic.'}{' '}
+            See <Link to="/lookup">Lookup</Link>.
           </Notice>
         ) : (
           <NodeTable topic={topic} response={response} nodes={nodes} rates={rates} />
@@ -149,8 +152,9 @@ function TopicTables({ topic, response, at }: TopicTablesProps) {
       <Section title="Channel Message Queues">
         {channels.length === 0 ? (
           <Notice>
-            No channels exist for this topic. Messages will queue at the topic until a channel is
-            created.
+            {isCertain
+              ? 'No channels exist for this topic. Messages will queue at the topic until a channel is created.'
+              : 'The running nodes have no channel of this topic. A missing node may have some.'}
           </Notice>
         ) : (
           <ChannelTable topic={topic} channels={channels} lags={lags} rates={rates} />
@@ -210,9 +214,6 @@ interface TombstoneButtonProps {
 
 export function TombstoneButton({ topic, node }: TombstoneButtonProps) {
   const confirmAction = useConfirm()
-  const text =
-    `Consumers stop finding ${topic} on ${node}, and ${node} deletes it with the messages it still holds. ` +
-    'Stop its producers on that node first, or they will create it again.'
   return (
     <Button
       kind="quiet"
@@ -221,10 +222,9 @@ export function TombstoneButton({ topic, node }: TombstoneButtonProps) {
       onClick={() =>
         confirmAction({
           title: `Tombstone ${topic} on ${node}?`,
-          text,
           verb: 'Tombstone',
           typed: topic,
-          run: () => tombstone(topic, node),
+          change: tombstone(topic, node),
         })
       }
     >

@@ -2,7 +2,9 @@
 
 import { createContext, useContext, useState, type ReactNode } from 'react'
 
-import { ActionDialog, type Action } from '../components/actions/action-dialog.tsx'
+import { ActionDialog, type Action, Answer } from '../components/actions/action-dialog.tsx'
+import { Dialog } from '../components/layout/dialog.tsx'
+import { type Ending, LateEndingContext } from './use-change.ts'
 
 type Confirm = (action: Action) => void
 
@@ -17,12 +19,21 @@ export function useConfirm(): Confirm {
 
 export function ConfirmProvider({ children }: { readonly children: ReactNode }) {
   const [action, setAction] = useState<Action>()
+  const [late, setLate] = useState<Ending>()
+  const closeLate = (): void => setLate(undefined)
   return (
     <Context value={setAction}>
-      {children}
-      {action === undefined ? undefined : (
-        <ActionDialog action={action} onClose={() => setAction(undefined)} />
-      )}
+      <LateEndingContext value={setLate}>
+        {children}
+        {action === undefined ? undefined : (
+          <ActionDialog action={action} onClose={() => setAction(undefined)} />
+        )}
+        {late === undefined ? undefined : (
+          <Dialog title="The change that you sent earlier" onClose={closeLate}>
+            <Answer of={late} onClose={closeLate} />
+          </Dialog>
+        )}
+      </LateEndingContext>
     </Context>
   )
 }

@@ -1,6 +1,7 @@
-import type { Broker, Steps, TimeSlicer } from '@tsq/broker'
-import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+import { type Broker, decodeDeclared, type Steps, type TimeSlicer } from '@tsq/broker'
+import { bodyText, HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
+import { namesIn } from '../../declare/schedule-record.ts'
 import { ScheduleError } from '../../schedules/error.ts'
 import { unreadFieldWarnings } from '../../schedules/headers.ts'
 import type { Schedules, Selector } from '../../schedules/schedules.ts'
@@ -13,7 +14,12 @@ import { missingArg } from '../spec/parameter.ts'
 
 /** Room for the largest body, escaped. */
 const MAX_DEFINITION_BYTES = 128 * 1024
-const STATUS = { INVALID_SCHEDULE: 400, SCHEDULE_NOT_FOUND: 404, SCHEDULE_CONFLICT: 409 } as const
+const STATUS = {
+  INVALID_SCHEDULE: 400,
+  SCHEDULE_NOT_FOUND: 404,
+  SCHEDULE_CONFLICT: 409,
+  TOO_MANY_SCHEDULES: 409,
+} as const
 
 const listing = paramsOf('GET /schedules')
 const showing = paramsOf('GET /schedule')
@@ -70,10 +76,19 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
     return onSchedule('POST', `/schedule/${name}`, paramsOf(`POST /schedule/${name}`), handle)
   }
 
+  function withOrigin(view: ScheduleView): ScheduleView {
+    const topic = host.broker.find(view.topic)
+    const isDeclared = [...(topic?.channels.keys() ?? [])].some((channel) =>
+      namesIn(decodeDeclared(topic!.settings.declaredFor(channel))).includes(view.name),
+    )
+    return isDeclared ? { ...view, declared: true } : view
+  }
+
   function* viewsOf(makers: readonly (() => ScheduleView)[]): Steps<ScheduleView[]> {
     const views: ScheduleView[] = []
     for (const make of makers) {
-      views.push(httpAuth ? { ...make(), body: undefined } : make())
+      const view = withOrigin(make())
+      views.push(httpAuth ? { ...view, body: undefined } : view)
       yield
     }
     return views
@@ -84,7 +99,9 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
       cluster: schedules.isShared,
       schedules: await host.slicer.run(viewsOf(await schedules.list(listing.name(request)))),
     })),
-    onSchedule('GET', '/schedule', showing, (schedules, selector) => schedules.get(selector)),
+    onSchedule('GET', '/schedule', showing, (schedules, selector) =>
+      schedules.get(selector).then(withOrigin),
+    ),
     route('PUT', '/schedule', async (schedules, request) => {
       const name = setting.name(request)
       const topic = setting.topic(request)
@@ -113,9 +130,10 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
 }
 
 function fieldsOf({ body }: HttpRequest): Readonly<Record<string, unknown>> {
+  const text = bodyText(body, 'INVALID_SCHEDULE')
   let fields: unknown
   try {
-    fields = JSON.parse(body.toString())
+    fields = JSON.parse(text)
   } catch {
     // Reported below.
   }

@@ -1,5 +1,5 @@
 import { gapsIn, type NoAnswer } from '@tsq/cluster'
-import { HttpError, type HttpRequest } from '@tsq/daemon'
+import { bodyText, HttpError, type HttpRequest } from '@tsq/daemon'
 import { isFilteredDetail } from '@tsq/daemon/error-codes'
 import { parseBoolean } from '@tsq/protocol'
 
@@ -56,7 +56,7 @@ export class Inquiry {
     const answer = await member.run({
       method: method!,
       url: `${path}?${query.toString()}`,
-      body: route === undefined ? request.body.toString() : '',
+      body: route === undefined ? bodyText(request.body) : '',
     })
     return { member, answer, isChange: changes(method!, query.get('dry_run')) }
   }

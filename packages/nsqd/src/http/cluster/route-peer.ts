@@ -5,7 +5,7 @@ import { isFilteredDetail } from '@tsq/daemon/error-codes'
 import type { ResponseBody } from '@tsq/admin/responses'
 import { heldThroughout, type Holdings, type NoAnswer } from '@tsq/cluster'
 import { hostPort } from '@tsq/daemon'
-import { type FindCall, type JobAnswer, type ReplaceCall } from '@tsq/protocol'
+import { type FindCall, isScheduleCall, type JobAnswer, type ReplaceCall } from '@tsq/protocol'
 
 import { CallError } from '../../jobs/call-error.ts'
 import type { AskByRoutes } from '../../jobs/cluster/nodes.ts'
@@ -65,11 +65,20 @@ class RoutePeer {
   async run(): Promise<NodeAnswer> {
     const call = this.#call
     const { topic, channel } = call
+    if (isScheduleCall(call))
+      throw new CallError(409, 'SCHEDULES_UNAVAILABLE', 'finish the upgrade')
     if (call.op === 'pages') return this.#pages(call)
+    if (call.op === 'add' || (call.op === 'replace' && call.children !== undefined))
+      throw new CallError(409, 'CHILDREN_NOT_SUPPORTED', 'upgrade every nsqd first')
     if (call.op === 'replace') return this.#replace(call)
     if (call.op === 'counts')
       return countsAnswer((await this.#ask('GET /channel/counts', { topic, channel }))!)
     if (call.op === 'find') return this.#find(call)
+    if (call.op === 'children') {
+      const found = await this.#find(call)
+      if (found.job === undefined) return found
+      throw new CallError(503, 'INCOMPLETE', "the job's nsqd is too old to show its children")
+    }
     if (call.op !== 'locate') return settle(this.#host, () => this.#change(call))
     const found = await this.#find(call)
     // Only an answer about the topic has its holdings.

@@ -1,8 +1,9 @@
-import { HttpError, HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
+import { bodyText, HttpError, HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
 import {
   CALLS_PATH,
   isObject,
   MAX_CALLS_PER_REQUEST,
+  MAX_CHILDREN,
   MAX_SHARED_REQUEST_BYTES,
 } from '@tsq/protocol'
 
@@ -14,6 +15,9 @@ import { DiscardWarnings, grantOf } from '../middleware/require-auth.ts'
 import { hasTooManyValues } from '../publish/json-message.ts'
 import { ESCAPE_FACTOR } from './replace-route.ts'
 
+/** More than a call with the most children has, so that one with too many is told so. */
+const MAX_VALUES = 8 * MAX_CHILDREN
+
 /** `POST /calls`. */
 export function callsRoute(host: JobHost, calls: JobCalls): Route {
   const warnings = new DiscardWarnings(host.logger)
@@ -22,7 +26,9 @@ export function callsRoute(host: JobHost, calls: JobCalls): Route {
     method: 'POST',
     path: CALLS_PATH,
     quiet: true,
-    maxBodyBytes: MAX_SHARED_REQUEST_BYTES + Math.min(ESCAPE_FACTOR * maxMsgSize, 2 * maxBodySize),
+    maxBodyBytes:
+      MAX_SHARED_REQUEST_BYTES +
+      Math.min(Math.max(ESCAPE_FACTOR * maxMsgSize, maxBodySize), 2 * maxBodySize),
     handle: (request) => {
       if (request.url.length > CALLS_PATH.length + 1)
         throw new HttpError(400, 'UNSUPPORTED_ARG', {}, 'this route reads only its body')
@@ -42,10 +48,12 @@ function responseOf(replies: readonly SharedReply[]): HttpReply {
 
 /** @throws {HttpError} 400 */
 function callsIn(body: Buffer): readonly unknown[] {
+  const text = bodyText(body)
   let request: unknown
   try {
-    const isPlausible = body.length <= MAX_SHARED_REQUEST_BYTES || !hasTooManyValues(body)
-    request = isPlausible ? JSON.parse(body.toString()) : undefined
+    const isPlausible =
+      body.length <= MAX_SHARED_REQUEST_BYTES || !hasTooManyValues(text, MAX_VALUES)
+    request = isPlausible ? JSON.parse(text) : undefined
   } catch {
     // Refused below.
   }

@@ -6,7 +6,7 @@ import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 const params = paramsOf('GET /channel/counts')
 
 /** `GET /channel/counts`: how many messages a channel has in each state. */
-export function countsRoute(host: AdminHost): Route {
+export function countsRoute(host: Pick<AdminHost, 'broker'>): Route {
   return {
     method: 'GET',
     path: '/channel/counts',

@@ -1,6 +1,7 @@
 import { REQUIRED, SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
 import type { ResponseBody } from '@tsq/admin/responses'
 import {
+  decodeDeclared,
   HOLD_UNTIL,
   holdEndOf,
   maxDeferMs,
@@ -27,7 +28,7 @@ import { Declaration } from '../../declare/declaration.ts'
 import { impliedPartitions, replicateDeclared } from '../../declare/durability.ts'
 import { areOfQueue, FOR_EVENTS } from '../../declare/implied.ts'
 import type { Values } from '../../declare/merge.ts'
-import type { WantedSchedules } from '../../declare/schedules.ts'
+import { checkSchedules, type WantedSchedules } from '../../declare/schedules.ts'
 import { queuesBesideNew, secondChannelWarning } from '../../declare/second-channel.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import { levelOf } from '../../stats/level.ts'
@@ -81,7 +82,10 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   const channel = params.channel(request)
   const repeat = params.repeat(request)
   const isDryRun = params.dry_run(request)
+  const isRenewal = params.renew(request)
   const fields = declarationIn(request)
+  if (isRenewal && (repeat === undefined || fields.schedules === undefined))
+    throw invalidArg('renew', 'given with repeat and schedules')
   // Like its subscription, a consumer's declaration creates no topic with `--auto-create-topics=false`.
   if (isOnlyConsumer(request)) host.broker.checkExists(topic)
   const declaration = new Declaration(host, topic, channel, fields.version)
@@ -104,19 +108,24 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   }
   const implied = valuesOf(check, fields.implied, flags, [])
   const schedules = fields.schedules && (await host.schedules.open())
-  // Before anything is changed.
-  for (const [name, given] of Object.entries(fields.schedules ?? {}))
-    await schedules!.check(name, { ...given, topic })
   // The declaration would create a missing topic.
-  if (isDryRun) topicOf(host, topic)
-  else if (host.replication?.isReplicated(topic) !== true) {
+  if (isDryRun || isRenewal) topicOf(host, topic)
+  // Before anything is changed. A repeat creates no schedule.
+  const isKnown = host.broker.find(topic) !== undefined && declaration.checkRepeat(repeat)
+  if (schedules !== undefined && !isKnown && !isRenewal) {
+    const declared = decodeDeclared(host.broker.find(topic)?.settings.declaredFor(channel))
+    await checkSchedules(schedules, topic, fields.schedules!, declared)
+  }
+  if (isRenewal) {
+    if (isKnown && !isDryRun) await declaration.renewSchedules(schedules!, fields.schedules!)
+  } else if (!isDryRun && host.replication?.isReplicated(topic) !== true) {
     // Its consumers must be connected before the first message, wherever that arrives.
     declaration.topic.list()
     await host.lookupds?.pendingSettings?.(declaration.topic)
     if (!replicateDeclared(host, declaration.topic, channel, { ...defaults, ...settings }))
       throw new HttpError(503, 'NOT_REPLICATED', {}, `topic ${topic} cannot be replicated yet`)
   }
-  if (!declaration.checkRepeat(repeat)) {
+  if (!isRenewal && !declaration.checkRepeat(repeat)) {
     // An instance that repeats its declaration, as on a new node, has had the warning.
     const mayWarn = areOfQueue(settings) && repeat === undefined && !isDryRun
     const queues = mayWarn ? queuesBesideNew(declaration.topic, channel) : []

@@ -27,8 +27,14 @@ export function isFromPublisher(broker: Broker, grant: Grant, { query }: HttpReq
  * Whether a request to a route with `isForEvents` comes from a consumer of the channel, which asks for
  * nsqd's own defaults. The body is not read yet, so the handler must refuse anything more.
  */
-export function consumesEvents(grant: Grant, { query }: HttpRequest): boolean {
-  if (parseBoolean(query.get('events') ?? '') !== true) return false
-  if ((query.get('with') ?? 'declaration') !== 'declaration') return false
+export function consumesEvents(grant: Grant, request: HttpRequest): boolean {
+  const { query } = request
+  if (!isForConsumer(request)) return false
   return grant.allows('subscribe', query.get('topic') ?? '', query.get('channel') ?? '')
+}
+
+/** Whether a request to a route with `isForEvents` declares a consumer of events. */
+export function isForConsumer({ query }: HttpRequest): boolean {
+  if (parseBoolean(query.get('events') ?? '') !== true) return false
+  return (query.get('with') ?? 'declaration') === 'declaration'
 }

@@ -1,11 +1,10 @@
 import type { ResponseBody } from '@tsq/admin/responses'
 import type { Route } from '@tsq/daemon'
-import { parseExactJson } from '@tsq/protocol'
 
 import type { JobHost } from '../../jobs/host.ts'
 import { replaceMessage, RESERVED_HEADERS } from '../../jobs/operations/replace.ts'
 import { checkExisting, paramsOf, topicOf } from '../params.ts'
-import { contentOf, encodeHeaders, parseBody } from '../publish/json-message.ts'
+import { contentOf, encodeHeaders, parseMessage } from '../publish/json-message.ts'
 import { checkDefer, limitsOf } from '../publish/publish-routes.ts'
 import { adapted } from './adapting.ts'
 
@@ -35,7 +34,7 @@ export function replaceRoute(host: Pick<JobHost, 'broker' | 'options' | 'flow'>)
         delayMs: params.defer(request),
       }
       checkDefer(fields.delayMs, limits.maxDeferMs(topic.name))
-      const { body, headers } = contentOf(parseBody(request.body, parseExactJson), RESERVED_HEADERS)
+      const { body, headers } = contentOf(parseMessage(request.body), RESERVED_HEADERS)
       const json = encodeHeaders(headers).toString()
       return replaceMessage(host, topic, { ...fields, body, headers_json: json })
     },

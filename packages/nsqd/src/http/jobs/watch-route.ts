@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 
-import { HttpError, HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
+import { bodyText, HttpError, HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
 import type { HttpErrorCode } from '@tsq/daemon/error-codes'
 import { WATCH_PATH } from '@tsq/protocol'
 
@@ -25,7 +25,7 @@ export function watchRoute(host: WatchHost, calls: JobCalls): Route {
     handle: async (request) => {
       if (request.url.length > WATCH_PATH.length + 1)
         throw new HttpError(400, 'UNSUPPORTED_ARG', {}, 'this route reads only its body')
-      const given = parseWatchRequest(jsonIn(request.body))
+      const given = parseWatchRequest(jsonIn(bodyText(request.body)))
       if (typeof given === 'string') throw new HttpError(400, 'INVALID_BODY', {}, given)
       try {
         const response = await watches.answer(given, grantOf(request), onEnd(request.raw.socket))
@@ -38,9 +38,9 @@ export function watchRoute(host: WatchHost, calls: JobCalls): Route {
   }
 }
 
-function jsonIn(body: Buffer): unknown {
+function jsonIn(text: string): unknown {
   try {
-    return JSON.parse(body.toString())
+    return JSON.parse(text)
   } catch {
     return undefined
   }

@@ -4,7 +4,12 @@ import { parseBoolean } from '@tsq/protocol'
 
 import type { Grant } from '../../auth/grant.ts'
 import type { HttpAuth } from '../../auth/http-auth.ts'
-import { consumesEvents, isFromPublisher, isFromQueue } from '../jobs/queue-permission.ts'
+import {
+  consumesEvents,
+  isForConsumer,
+  isFromPublisher,
+  isFromQueue,
+} from '../jobs/queue-permission.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 
 const MAX_WARNINGS = 100
@@ -96,11 +101,19 @@ export function requireAuth(
       ...route,
       guard: async (request) => {
         let admitted: Grant | undefined
+        let canDeclare = false
         await auth.check(request, undefined, (grant) => {
           if (needsNoMore(grant, request)) admitted = grant
+          else canDeclare = grant.allows('declare', request.query.get('topic') ?? '', '')
         })
-        if (admitted) grants.set(request.raw, admitted)
-        else await usual.guard!(request)
+        if (admitted) {
+          grants.set(request.raw, admitted)
+          return
+        }
+        // A refusal names the least permission that would do.
+        if (endpoint.isForEvents && !canDeclare && isForConsumer(request))
+          await auth.check(request, 'subscribe')
+        await usual.guard!(request)
       },
     }
   })

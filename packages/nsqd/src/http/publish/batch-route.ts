@@ -1,6 +1,6 @@
 import type { ResponseBody } from '@tsq/admin/responses'
 import { storedSequenceOf } from '@tsq/broker'
-import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+import { bodyText, HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { isObject } from '@tsq/protocol'
 
 import { publishExtMessage } from '../../session/ext-message.ts'
@@ -8,7 +8,7 @@ import type { HttpHost } from '../host.ts'
 import { checkDeclared, checkExisting, paramsOf } from '../params.ts'
 import { defer as deferParameter } from '../spec/parameters.ts'
 import { extMessage, type PublishLimits } from './headers.ts'
-import { contentOf, encodeHeaders, parseBody } from './json-message.ts'
+import { contentOf, encodeHeaders, hasTooManyValues } from './json-message.ts'
 import {
   acknowledged,
   checkDefer,
@@ -19,6 +19,8 @@ import {
 } from './publish-routes.ts'
 
 const MAX_MESSAGES = 1_000
+/** Over three times what the most messages with the most headers have, since a header may be a list or an object. */
+const MAX_VALUES = 250_000
 /** These have fields of their own, or results that this route cannot report. */
 const RESERVED = ['##id', '##defer', '##replace', '##cancel', '##expects']
 const params = paramsOf('POST /pub/batch')
@@ -65,7 +67,17 @@ export function batchRoute(nsqd: HttpHost): Route {
 }
 
 function entriesOf(request: HttpRequest): Readonly<Record<string, unknown>>[] {
-  const fields = parseBody(request.body)
+  const json = bodyText(request.body)
+  if (hasTooManyValues(json, MAX_VALUES))
+    throw invalidBody(
+      `too many JSON values: a batch may have ${MAX_VALUES}, in up to ${MAX_MESSAGES} messages`,
+    )
+  let fields: unknown
+  try {
+    fields = JSON.parse(json)
+  } catch (error) {
+    throw invalidBody(`the body is not valid JSON: ${(error as Error).message}`)
+  }
   const { messages, ...others } = isObject(fields) ? fields : {}
   if (!Array.isArray(messages) || !messages.every(isObject) || Object.keys(others).length > 0)
     throw invalidBody('expected {"messages":[{"body":"..."}]}')

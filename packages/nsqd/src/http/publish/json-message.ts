@@ -1,7 +1,7 @@
 // Messages that are given as JSON objects in a request's body.
 
-import { HttpError } from '@tsq/daemon'
-import { isObject, MAX_HEADERS_BYTES, stringifyExactJson } from '@tsq/protocol'
+import { bodyText, HttpError } from '@tsq/daemon'
+import { isObject, MAX_HEADERS_BYTES, parseExactJson, stringifyExactJson } from '@tsq/protocol'
 
 const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{')
 
@@ -21,27 +21,29 @@ function tooBig(): HttpError {
 }
 
 /**
- * Whether JSON text has more values than valid headers have bytes. Parsing takes far longer for a
- * value than for a byte, so this is checked first. Every value but the outermost follows a comma or
- * an opening bracket that is outside a string.
+ * Whether JSON text has more than `max` values; by default, more than valid headers have bytes. Parsing
+ * takes far longer for a value than for a byte, so this is checked first. Every value but the outermost
+ * follows a comma or an opening bracket that is outside a string.
  */
-export function hasTooManyValues(json: Buffer): boolean {
+export function hasTooManyValues(json: string, max = MAX_HEADERS_BYTES): boolean {
+  if (json.length <= max) return false
   let count = 0
   let isInString = false
-  for (let at = 0; at < json.length && count <= MAX_HEADERS_BYTES; at++) {
-    const byte = json[at]
-    if (byte === BACKSLASH) at++
-    else if (byte === QUOTE) isInString = !isInString
-    else if (!isInString && (byte === COMMA || byte === BRACKET || byte === BRACE)) count++
+  for (let at = 0; at < json.length && count <= max; at++) {
+    const code = json.charCodeAt(at)
+    if (code === BACKSLASH) at++
+    else if (code === QUOTE) isInString = !isInString
+    else if (!isInString && (code === COMMA || code === BRACKET || code === BRACE)) count++
   }
-  return count > MAX_HEADERS_BYTES
+  return count > max
 }
 
-/** Undefined if it is not JSON. @throws {HttpError} 400 */
-export function parseBody(json: Buffer, parse: (text: string) => unknown = JSON.parse): unknown {
+/** Parses a body that holds one message. Undefined if it is not JSON. @throws {HttpError} 400 */
+export function parseMessage(body: Buffer): unknown {
+  const json = bodyText(body)
   if (hasTooManyValues(json)) throw tooBig()
   try {
-    return parse(json.toString())
+    return parseExactJson(json)
   } catch {
     return undefined
   }

@@ -3,7 +3,7 @@
 // People send parameters in the query, as a form or as JSON, and `curl -d` calls all bodies a form.
 // So the content type is ignored, and the query and the body are merged.
 
-import { HttpError, HttpRequest, Query, suggestion } from '@tsq/daemon'
+import { bodyText, HttpError, HttpRequest, invalidEscapesIn, Query, suggestion } from '@tsq/daemon'
 import { isObject } from '@tsq/protocol'
 
 import { MAX_BATCH } from '../../receive/limits.ts'
@@ -56,7 +56,7 @@ export class Arguments extends HttpRequest {
     if (query.conflicting === undefined) {
       for (const name of query.names()) this.#add(name, query.get(name)!)
     } else this.#addForm(url.slice(url.indexOf('?')))
-    const body = request.body.toString().trim()
+    const body = bodyText(request.body).trim()
     if (body.startsWith('{') || body.startsWith('[')) this.#addJson(body)
     else if (body !== '' && body !== 'null') this.#addForm(body)
   }
@@ -66,6 +66,8 @@ export class Arguments extends HttpRequest {
   }
 
   #addForm(text: string): void {
+    const problem = invalidEscapesIn(text)
+    if (problem !== undefined) refuseBody(problem)
     for (const [name, value] of new URLSearchParams(text)) this.#add(name, value)
   }
 

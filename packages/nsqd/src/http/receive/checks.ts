@@ -1,6 +1,6 @@
 // The checks that /receive and the routes with tokens have in common.
 
-import { maxInFlightMs } from '@tsq/broker'
+import { type Channel, maxInFlightMs } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, formatDuration, MAX_RESULT_BYTES, type TopicName } from '@tsq/protocol'
 
@@ -66,11 +66,17 @@ export function workerIdOf({ headers }: HttpRequest): string {
 }
 
 /** The JSON field that tells a worker how long a handler may run, with a leading comma. */
-export function workerLimitField(
-  { broker, options }: ReceiveHost,
-  { topic, channel }: Target,
-): string {
-  const settings = broker.find(topic)?.settings.forChannel(channel)
+export function workerLimitField(host: ReceiveHost, target: Target): string {
+  const settings = settingsOf(host, target)
   if (settings === undefined) return ''
-  return `,"run_limit_ms":${Math.floor(maxInFlightMs(options, settings.maxRunTimeMs))}`
+  return `,"run_limit_ms":${Math.floor(maxInFlightMs(host.options, settings.maxRunTimeMs))}`
+}
+
+/** Prefers the values that a channel has in effect, because `forChannel` parses every setting again. */
+export function settingsOf(
+  { broker }: ReceiveHost,
+  target: Target,
+): Channel['settings'] | undefined {
+  const topic = broker.find(target.topic)
+  return topic?.channels.get(target.channel)?.settings ?? topic?.settings.forChannel(target.channel)
 }

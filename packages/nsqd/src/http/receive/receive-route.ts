@@ -20,6 +20,7 @@ import {
   checkLease,
   checkPermitted,
   CONSUMER_ROUTE,
+  settingsOf,
   workerIdOf,
   workerLimitField,
 } from './checks.ts'
@@ -123,13 +124,10 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
 }
 
 /** A lease always gets its first period, so only the worker can enforce a shorter `max_run_time`. */
-function runLimitField(
-  { broker, options }: ReceiveHost,
-  { topic, channel, leaseMs }: ConsumerRequest,
-): string {
-  const setMs = broker.find(topic)?.settings.forChannel(channel).maxRunTimeMs
-  const limitMs = setMs ? Math.floor(maxInFlightMs(options, setMs)) : Infinity
-  return limitMs < leaseMs ? `,"max_run_time_ms":${limitMs}` : ''
+function runLimitField(host: ReceiveHost, wanted: ConsumerRequest): string {
+  const setMs = settingsOf(host, wanted)?.maxRunTimeMs
+  const limitMs = setMs ? Math.floor(maxInFlightMs(host.options, setMs)) : Infinity
+  return limitMs < wanted.leaseMs ? `,"max_run_time_ms":${limitMs}` : ''
 }
 
 function replyWith(messages: string, end: string, onUnsent?: () => void): HttpReply {

@@ -19,7 +19,7 @@ const REQUESTS = {
         watch: list(map('A watch.'), 'Up to 1,000 watches to start.'),
         forget: list(integer('A key.'), 'The keys of up to 1,000 watches to end.'),
         wait_ms: integer(
-          'How long to wait for an update, up to 25,000. Without it, the request takes no updates.',
+          'How long to wait for an update, up to 10,000. Without it, the request takes no updates.',
         ),
       },
     ),

@@ -179,11 +179,14 @@ export function byteCount(description: string): Parameter<number> {
 
 /** A number without a unit is refused: SQS would read seconds, and `defer` milliseconds. */
 export function duration(description: string, minMs = 0, maxMs = Infinity): Parameter<number> {
+  // A worker sends the same value with each request.
+  let last = { given: '0', ms: parseDuration('0') }
   return {
     kind: 'duration',
     schema: { ...text(description).schema, examples: ['1s'] },
     parse: (given, name) => {
-      const ms = parseDuration(given)
+      if (given !== last.given) last = { given, ms: parseDuration(given) }
+      const { ms } = last
       if (ms !== undefined && ms >= minMs && ms <= maxMs) return Math.ceil(ms)
       const shown = given.slice(0, MAX_VALUE_SHOWN)
       if (ms !== undefined) {

@@ -32,7 +32,7 @@ honour. **NSQ ignores unknown parameters**, so check \`features\` in \`/info\` b
 
 With [users](../guides/run/security.md#users), which imply \`--http-auth\`, a route needs the permission listed, or any valid secret if none is listed.
 After \`NOT_REPLICATED\` or \`NOT_SAVED\` a change may be in effect on this node without being durable yet.
-On a [full disk](operations.md#full-disks), creating a channel, pausing, emptying and deleting succeed although they are not saved yet.
+On a [full disk](disks.md#full-disks), creating a channel, pausing, emptying and deleting succeed although they are not saved yet.
 
 An error has an [Error](#error) body. Any route may respond with these:`
 
@@ -71,7 +71,7 @@ A part cannot be asked while its partition changes its leader, or while its node
 - \`/stats\` adds up \`topics\`, without latency percentiles. Its other fields describe the node that responds.
 - Nodes do not ask each other about a topic that is not replicated. Every other node that nsqlookupd or gossip lists for it, or that has
   left, is then a part that cannot be asked. Except for an empty, a change to a topic, channel or schedule is made on the one node, and its response has \`missing\`
-  ([Scope](#scope)). Use \`tsq\` or [Admin](../guides/run/administration.md#from-a-program) for such nodes.`
+  ([Scope](#scope)). Use \`tsq\` or [Admin](node-library.md#from-a-program) for such nodes.`
 
 const SCOPE_TEXTS: Readonly<Record<Scope, string>> = {
   gathered: 'this node, or all with `cluster=true`',

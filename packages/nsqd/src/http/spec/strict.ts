@@ -1,6 +1,7 @@
 // Refuses parameters that a route would ignore, since `limt=1` or `dryrun=true` would otherwise discard everything.
 
 import {
+  decodeText,
   HttpError,
   type HttpRequest,
   isSelectorName,
@@ -77,10 +78,19 @@ function checkParameters(
   }
   if (body !== undefined) return
   // `curl -d limit=1` sends its parameter in the body. Required ones are either in the query or reported as missing.
-  for (const [name, value] of fieldsOf(request.body.toString().trim())) {
+  for (const [name, value] of fieldsOf(unreadText(request.body))) {
     if (Object.hasOwn(required ?? {}, name)) continue
     if (matters(name, value) && value !== query.get(name))
       refuse(name, 'is in the body, but only the query string is read')
+  }
+}
+
+/** The route does not read this body, so one that is not text has no fields to refuse. */
+function unreadText(body: Buffer): string {
+  try {
+    return decodeText(body, 'the request body').trim()
+  } catch {
+    return ''
   }
 }
 

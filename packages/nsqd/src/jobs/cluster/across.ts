@@ -4,7 +4,9 @@
 import type { Broker } from '@tsq/broker'
 import { coversAlone } from '@tsq/cluster'
 import {
+  type AddCall,
   chooseAnswer,
+  type ChildrenCall,
   type CountsCall,
   homeOf,
   isDecisive,
@@ -13,6 +15,7 @@ import {
   type JobCountsView,
   type ListCall,
   type ReplaceCall,
+  type ScheduleCall,
 } from '@tsq/protocol'
 
 import {
@@ -28,6 +31,8 @@ import {
 import type { Node, Nodes } from './nodes.ts'
 import { askAll, type Asked, placed, Survey, unlessAlone } from './survey.ts'
 
+type Search = ByIdCall | LocateCall | ChildrenCall
+
 /** A search's reply. If that is an answer, `node` has given it. */
 interface Searched {
   readonly reply: NodeReply
@@ -38,13 +43,13 @@ interface Searched {
 export async function askNodes(
   broker: Broker,
   nodes: Nodes,
-  call: Exclude<JobCall, ListCall>,
+  call: Exclude<JobCall, ListCall | ScheduleCall>,
 ): Promise<NodeReply> {
   // Other nodes may have dead jobs with the id too, and a drop must not be made in part.
   const refusal = call.op === 'drop' ? await unlessAlone(nodes) : undefined
   if (refusal !== undefined) return refusal
   if (call.op === 'counts') return count(nodes, call)
-  if (call.op === 'replace') return replace(broker, nodes, call)
+  if (call.op === 'add' || call.op === 'replace') return store(broker, nodes, call)
   if (call.op === 'retry' || call.op === 'rerun') return runAgain(nodes, call)
   return (await search(nodes, call)).reply
 }
@@ -54,7 +59,7 @@ export async function askNodes(
  * partition can. Any other answer needs all nodes, because an ended job may be in a partition of an
  * earlier layout, which the catalog no longer knows.
  */
-async function search(nodes: Nodes, call: ByIdCall | LocateCall): Promise<Searched> {
+async function search(nodes: Nodes, call: Search): Promise<Searched> {
   // Any partition may have an earlier dead job with the id, whatever the leader has.
   const home = call.id === undefined || call.op === 'drop' ? undefined : nodes.homeOf(call.id)
   let first: Asked | undefined
@@ -80,7 +85,7 @@ async function search(nodes: Nodes, call: ByIdCall | LocateCall): Promise<Search
  * A message id names one message for ever. A publish id is free again once its job has ended, and
  * the next job with that id may be on another node.
  */
-function decides(answer: JobAnswer, call: ByIdCall | LocateCall): boolean {
+function decides(answer: JobAnswer, call: Search): boolean {
   if (call.message_id !== undefined) return answer.outcome !== 'absent'
   return call.op === 'drop' ? answer.outcome === 'done' : isDecisive(answer)
 }
@@ -105,7 +110,12 @@ async function runAgain(nodes: Nodes, call: NodeEndedCall): Promise<NodeReply> {
   return unknown('INCOMPLETE', `the job has just changed on ${node!.address}`, false)
 }
 
-async function replace(broker: Broker, nodes: Nodes, call: ReplaceCall): Promise<NodeReply> {
+/** Adds or replaces a job on the node that knows its id. */
+async function store(
+  broker: Broker,
+  nodes: Nodes,
+  call: AddCall | ReplaceCall,
+): Promise<NodeReply> {
   const topic = broker.find(call.topic)
   // No search is needed in two cases. For a partitioned topic, any node forwards the replacement to
   // its partition. Without `track_ids`, any node refuses the replacement.
@@ -150,6 +160,7 @@ async function count(nodes: Nodes, call: CountsCall): Promise<NodeReply> {
     counts: {
       waiting: sum('waiting'),
       delayed: sum('delayed'),
+      waiting_for_children: sum('waiting_for_children') || undefined,
       running: sum('running'),
       dead: sum('dead'),
       finished: all.some(({ finished }) => finished !== undefined) ? sum('finished') : undefined,

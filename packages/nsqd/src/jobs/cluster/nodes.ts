@@ -1,7 +1,7 @@
 // The nodes that a call can ask: all nodes of a replicated cluster, and otherwise this node alone.
 
-import type { NoAnswer } from '@tsq/cluster'
-import type { JobCall, TopicName } from '@tsq/protocol'
+import { allPartitions, type Coordinator, type NoAnswer } from '@tsq/cluster'
+import { isScheduleCall, type JobCall, type TopicName } from '@tsq/protocol'
 
 import { CallError } from '../call-error.ts'
 import type { JobHost, NodeHost } from '../host.ts'
@@ -26,6 +26,18 @@ export interface Nodes {
   homeOf(publishId: string): { readonly node: Node; readonly shards: readonly number[] } | undefined
   /** A sentence for each node outside {@link all} that may have the topic. */
   outsiders(): Promise<readonly string[]>
+  /** Undefined unless the topic is partitioned. @throws {CallError} 503 */
+  firstPartition(): FirstPartition | undefined
+  /** The addresses of the nodes that lack a feature. */
+  lacking(feature: Parameters<Coordinator['peers']['lacking']>[0]): readonly string[]
+}
+
+/** The partition that takes a queue's new schedules. No change of the count retires it. */
+export interface FirstPartition {
+  readonly shard: number
+  readonly leader: Node | undefined
+  /** False if a log from before the partitions may have schedules too. */
+  readonly isOnlyHome: boolean
 }
 
 /** Asks a node that lacks the feature `calls`. Never rejects. */
@@ -37,13 +49,23 @@ export function loneNode(
   outsiders: Nodes['outsiders'] = () => Promise.resolve([]),
 ): Nodes {
   const self: Node = { address, ask: async (call) => ({ reply: await runLocally(host, call) }) }
-  return { self, isReplicated: false, all: () => [self], homeOf: () => undefined, outsiders }
+  return {
+    self,
+    isReplicated: false,
+    all: () => [self],
+    homeOf: () => undefined,
+    outsiders,
+    firstPartition: () => undefined,
+    lacking: () => [],
+  }
 }
 
 export class Cluster {
   readonly #host: NodeHost
   readonly #askByRoutes: AskByRoutes
   readonly #peers: PeerCalls
+  /** By topic, the question to discovery that is in flight. */
+  readonly #asking = new Map<string, Promise<readonly string[]>>()
 
   /** Also begins to answer the other nodes. */
   constructor(host: NodeHost, askByRoutes: AskByRoutes) {
@@ -53,13 +75,27 @@ export class Cluster {
   }
 
   /** Undefined if this node's own reply is all that the caller needs. */
-  nodesFor({ topic, each_node: asksEachNode }: JobCall): Nodes | undefined {
+  nodesFor(call: JobCall): Nodes | undefined {
+    const { topic, each_node: asksEachNode } = call
     const host = this.#host
     const { replication } = host
     if (replication?.isReplicated(topic) === true) return this.#replicated(topic)
     if (asksEachNode === true || (replication === undefined && !host.lookupds.hasDiscovery))
       return undefined
-    return loneNode(host, host.addresses.http, () => outsidersOf(host, topic))
+    // Every new schedule needs the answer, whereas only a missing job does.
+    const ask = isScheduleCall(call)
+      ? () => this.#sharedOutsiders(topic)
+      : () => outsidersOf(host, topic)
+    return loneNode(host, host.addresses.http, ask)
+  }
+
+  #sharedOutsiders(topic: string): Promise<readonly string[]> {
+    let asking = this.#asking.get(topic)
+    if (asking === undefined) {
+      asking = outsidersOf(this.#host, topic).finally(() => this.#asking.delete(topic))
+      this.#asking.set(topic, asking)
+    }
+    return asking
   }
 
   #replicated(topic: string): Nodes {
@@ -71,6 +107,10 @@ export class Cluster {
       ask: (call) =>
         features.includes('calls') ? this.#peers.ask(id, call) : this.#askByRoutes(id, call),
     })
+    const leaderOf = (shard: number): Node | undefined => {
+      const leader = coordinator!.peers.leaderOf(shard)?.node
+      return leader && (leader.id === coordinator!.peers.self.id ? self : nodeOf(leader))
+    }
     return {
       self,
       isReplicated: true,
@@ -82,11 +122,19 @@ export class Cluster {
       homeOf: (publishId) => {
         const shards = coordinator?.routing.routers.get(topic as TopicName)?.shardsOfId(publishId)
         if (shards === undefined) return undefined
-        const leader = coordinator!.peers.leaderOf(shards[0]!)?.node
-        if (leader === undefined) return undefined
-        return { node: leader.id === coordinator!.peers.self.id ? self : nodeOf(leader), shards }
+        const node = leaderOf(shards[0]!)
+        return node && { node, shards }
       },
       outsiders: () => Promise.resolve([]),
+      firstPartition: () => {
+        if (coordinator === undefined) throw new CallError(503, 'INCOMPLETE', NO_NATS)
+        const { layout, outside = [] } = coordinator.catalog.get(topic) ?? {}
+        const [first, ...others] = allPartitions(layout)
+        const isOnlyHome =
+          outside.length === 0 && others.every(({ movedAt }) => movedAt === undefined)
+        return first && { shard: first.shard, leader: leaderOf(first.shard), isOnlyHome }
+      },
+      lacking: (feature) => coordinator?.peers.lacking(feature) ?? [],
     }
   }
 }

@@ -37,6 +37,11 @@ interface Waiting {
   readonly resolve: (outcome: Replied | NoAnswer) => void
 }
 
+/** Whether the call or its reply may have megabytes. */
+function isLarge(call: NodeCall): boolean {
+  return ['pages', 'children', 'list_schedules'].includes(call.op) || 'children' in call
+}
+
 export class PeerCalls {
   readonly #host: JobHost
   /** The requests that are not sent yet, by node, topic and kind of call. */
@@ -52,7 +57,7 @@ export class PeerCalls {
   ask(nodeId: string | undefined, call: NodeCall): Promise<Replied | NoAnswer> {
     return new Promise((resolve) => {
       // These are large, or take long.
-      if (call.op === 'pages' || call.op === 'replace') void this.#send(nodeId, [{ call, resolve }])
+      if (isLarge(call) || call.op === 'replace') void this.#send(nodeId, [{ call, resolve }])
       else this.#batchFor(nodeId, call).push({ call, resolve })
     })
   }
@@ -94,7 +99,7 @@ export class PeerCalls {
     const first = request.calls[0]!
     const { routes } = this.#host.replication!.coordinator!
     const timeoutMs = isChange(first) ? CHANGE_MS : READ_MS
-    return routes.sendJobs<PeerResponse>(nodeId, request, timeoutMs, first.op !== 'pages')
+    return routes.sendJobs<PeerResponse>(nodeId, request, timeoutMs, !isLarge(first))
   }
 
   #serve({ calls }: PeerRequest): Eventually<PeerResponse> {

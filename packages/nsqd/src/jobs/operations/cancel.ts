@@ -54,6 +54,7 @@ export function cancel(host: JobHost, topic: Topic, call: CancelCall): Promise<J
       const lists = { messageId, cancelled: channel === undefined ? [] : [channel], late: [] }
       return cancelled(lists, runningJob(host, topic, call))
     },
+    call.running === true,
   )
 }
 

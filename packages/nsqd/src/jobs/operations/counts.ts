@@ -20,6 +20,8 @@ export function countMessages(
     // The topic itself has messages while it is paused.
     waiting: topic.stats().depth + ofChannel.depth,
     deferred: ofChannel.deferredCount,
+    waiting_for_children:
+      channel.logs.reduce((sum, { families }) => sum + (families?.count ?? 0), 0) || undefined,
     in_flight: ofChannel.inFlightCount,
     dead: dead === undefined ? 0 : countDead(dead),
     paused: topic.isPaused || channel.isPaused,
@@ -48,7 +50,15 @@ export function countsAnswer(counts: Counts): NodeAnswer {
   return {
     outcome: 'unchanged',
     scope: 'cluster',
-    counts: { waiting, delayed: deferred, running, dead, finished: records?.count, paused },
+    counts: {
+      waiting,
+      delayed: deferred,
+      waiting_for_children: counts.waiting_for_children,
+      running,
+      dead,
+      finished: records?.count,
+      paused,
+    },
     records_since: Math.max(records?.oldest ?? 0, records?.missing_until ?? 0) || undefined,
     records,
   }

@@ -18,7 +18,7 @@ export function find(host: JobHost, topic: Topic, call: Lookup): Eventually<JobA
   return runSteps(host.slicer, findInSteps(host, topic, call))
 }
 
-function* findInSteps(host: JobHost, topic: Topic, call: Lookup): Steps<JobAnswer> {
+export function* findInSteps(host: JobHost, topic: Topic, call: Lookup): Steps<JobAnswer> {
   const channel = call.channel as ChannelName | undefined
   const status = yield* statusOf(host, topic, targetOf(call), channel, call.max_bytes)
   const answer = typeof status === 'object' ? answerOf(status, call) : undefined

@@ -4,12 +4,15 @@ import { isUtf8 } from 'node:buffer'
 
 import {
   addedMsOf,
+  CHILDREN_HEADER,
   type FindCall,
   isPendingState,
   type JobAnswer,
   type JobResult,
   type JobState,
   type JobView,
+  PARENT_HEADER,
+  parseFamilyLink,
   parseInteger,
 } from '@tsq/protocol'
 
@@ -61,6 +64,7 @@ export function jobOf(
   const isText = body !== undefined && body.length === message.bodyBytes && isUtf8(body)
   const priority = headers['##priority']
   const messageId = message.id ?? ''
+  const total = parseFamilyLink(headers[CHILDREN_HEADER])?.count
   return {
     id: id ?? messageId,
     message_id: messageId,
@@ -83,6 +87,8 @@ export function jobOf(
     progress_json: isShown ? reports?.progress : undefined,
     result_json: isShown ? reports?.result : undefined,
     result_error: isShown ? reports?.resultError : undefined,
+    children: view.children ?? (total === undefined ? undefined : { total, ended: total }),
+    parent: textOf(headers[PARENT_HEADER]),
     name: textOf(headers['name']),
     key: textOf(headers['##key']),
     priority: typeof priority === 'number' ? priority : parseInteger(textOf(priority) ?? ''),

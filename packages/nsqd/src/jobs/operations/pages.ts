@@ -149,6 +149,7 @@ function listedJob(listed: Listed, { state, max_bytes, headers }: PagesCall): Jo
     due,
     client,
     error,
+    children: listed.children,
     reports: { stopping, progress },
   }
   return jobOf(view, { message, publishedMs, isStored: true }, { id, max_bytes, headers })

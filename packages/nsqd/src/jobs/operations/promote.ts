@@ -22,7 +22,12 @@ export function promote(host: JobHost, topic: Topic, call: PromoteCall): Promise
     const result = await promoteMessages(host, topic, targetOf(call), channel, token)
     if (result !== undefined && result.channels.length > 0) return promoted(result)
     const found = await find(host, topic, call)
-    return found.job?.state === 'delayed' ? undefined : found
+    const { state, due, children } = found.job ?? {}
+    if (state === 'delayed' && due === undefined && children !== undefined) {
+      const detail = `the job runs once its children have ended, as ${children.ended} of ${children.total} have; promote or cancel those`
+      throw new CallError(409, 'WAITS_FOR_CHILDREN', detail)
+    }
+    return state === 'delayed' ? undefined : found
   }
   return once(
     host,

@@ -4,11 +4,15 @@ import {
   confirmChannels,
   maxDeferMs,
   PublishFailure,
+  storedSequenceOf,
   type Topic,
   type TopicPart,
   whenStored,
 } from '@tsq/broker'
 import {
+  type AddCall,
+  bodyOf,
+  FAMILY_HEADER,
   HeaderError,
   isObject,
   type JobAnswer,
@@ -24,10 +28,22 @@ import { checkExtMessage } from '../../session/ext-message.ts'
 import { CallError, callErrorOf } from '../call-error.ts'
 import { confirmed } from '../confirming.ts'
 import type { JobHost } from '../host.ts'
+import { packFamily } from './family.ts'
 import { done } from './job-view.ts'
 
 /** They would contradict the call's own fields. */
-export const RESERVED_HEADERS = ['##id', '##replace', '##cancel', '##once', '##defer', '##expects']
+export const RESERVED_HEADERS = [
+  '##id',
+  '##replace',
+  '##cancel',
+  '##once',
+  '##defer',
+  '##expects',
+  FAMILY_HEADER,
+]
+
+/** The header that has the call's token. */
+type Directive = '##once' | '##replace'
 
 type ReplaceHost = Pick<JobHost, 'broker' | 'options' | 'flow'>
 
@@ -44,16 +60,44 @@ export interface Replacement extends Pick<
   readonly body: Buffer
   readonly delayMs: number
   readonly ttl: string | undefined
+  /** Whether the body is a family, whose size has been checked. */
+  readonly isFamily?: boolean
 }
 
 export async function replace(host: JobHost, topic: Topic, call: ReplaceCall): Promise<JobAnswer> {
-  const { body: text, body_base64: base64, delay_ms: delayMs = 0 } = call
-  const body = text === undefined ? Buffer.from(base64!, 'base64') : Buffer.from(text)
+  return replacedAnswer(await replaceMessage(host, topic, newMessageOf(host, topic, call)))
+}
+
+/** Stores a job, unless its publish id is taken. */
+export async function add(host: JobHost, topic: Topic, call: AddCall): Promise<JobAnswer> {
+  const job = newMessageOf(host, topic, call)
+  const message = messageOf(job, '##once', host.options.maxMsgSize)
+  checkTracked(topic)
+  try {
+    const publisher = topic.openPublisher()
+    const next = publisher.endSequence
+    const from = publisher.intake.publishWithHeaders(message, 0, message.length, job.delayMs)
+    const sequence = storedSequenceOf(publisher, next)
+    await whenStored(publisher.intake, Math.min(from, next), publisher.endSequence)
+    const receipt = sequence === undefined ? undefined : publisher.receiptOf(sequence)
+    if (receipt !== undefined) return done('added', { message_id: receipt.id })
+    return { outcome: 'unchanged', scope: 'cluster', result: 'duplicate' }
+  } catch (error) {
+    if (error instanceof PublishFailure) host.flow?.refusals.failed(topic.name, error)
+    throw callErrorOf(error, topic)
+  }
+}
+
+/** @throws {CallError} */
+function newMessageOf(host: JobHost, topic: Topic, call: AddCall | ReplaceCall): Replacement {
+  const isFamily = call.children !== undefined
+  const { body, delayMs } = isFamily
+    ? packFamily(host, topic, call)
+    : { body: bodyOf(call), delayMs: call.delay_ms ?? 0 }
   const limitMs = maxDeferMs(host.options, host.broker.maxDelayOf(topic.name))
   if (delayMs > limitMs) throw new CallError(400, 'INVALID_DEFER', excessiveDelay(limitMs))
   if (body.length === 0) throw new CallError(400, 'MSG_EMPTY')
-  const ttl = call.ttl_ms?.toString()
-  return replacedAnswer(await replaceMessage(host, topic, { ...call, body, delayMs, ttl }))
+  return { ...call, body, delayMs, ttl: call.ttl_ms?.toString(), isFamily }
 }
 
 export function replacedAnswer({ result, id }: Replaced): JobAnswer {
@@ -68,7 +112,7 @@ export async function replaceMessage(
   topic: Topic,
   replacement: Replacement,
 ): Promise<Replaced> {
-  const message = messageOf(replacement, host.options.maxMsgSize)
+  const message = messageOf(replacement, '##replace', host.options.maxMsgSize)
   checkTracked(topic)
   try {
     const adopted = topic.parts.filter(({ kind }) => kind === 'adopted')
@@ -88,11 +132,12 @@ export async function replaceMessage(
   }
 }
 
-function messageOf(replacement: Replacement, maxBytes: number): Buffer {
-  const headers = Buffer.from(headersOf(replacement))
+function messageOf(replacement: Replacement, directive: Directive, maxBytes: number): Buffer {
+  const headers = Buffer.from(headersOf(replacement, directive))
   if (headers.length > MAX_HEADERS_BYTES) throw invalidHeader('headers too big')
   const message = withHeaders(headers, replacement.body)
-  if (message.length > maxBytes) throw new CallError(413, 'MSG_TOO_BIG')
+  if (message.length > maxBytes && replacement.isFamily !== true)
+    throw new CallError(413, 'MSG_TOO_BIG')
   try {
     checkExtMessage(message, 0, message.length)
   } catch (error) {
@@ -102,10 +147,11 @@ function messageOf(replacement: Replacement, maxBytes: number): Buffer {
 }
 
 /** The given headers, and those that stand for the other fields. */
-function headersOf(replacement: Replacement): string {
+function headersOf(replacement: Replacement, directive: Directive): string {
   const own = {
     '##id': replacement.id,
-    '##replace': replacement.token ?? randomUUID(),
+    [directive]: replacement.token ?? randomUUID(),
+    [FAMILY_HEADER]: replacement.isFamily === true ? 'true' : undefined,
     '##after': replacement.after_run === true ? 'true' : undefined,
     '##expects': replacement.if_id,
     '##key': replacement.key,
@@ -151,7 +197,7 @@ async function confirmRemovals(adopted: readonly TopicPart[]): Promise<void> {
   await Promise.all(adopted.map((part) => confirmChannels(part, [...part.channels.values()])))
 }
 
-function checkTracked({ intake, name, settings }: Topic): void {
+export function checkTracked({ intake, name, settings }: Topic): void {
   if (intake.tracked === undefined || settings.forTopic().dedupeBy === 'body')
     throw new CallError(
       409,

@@ -107,6 +107,7 @@ function viewOf(
     due: dueMs,
     client,
     error,
+    children: found.children,
     reports: found,
   }
 }

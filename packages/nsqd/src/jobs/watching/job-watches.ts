@@ -1,7 +1,15 @@
 // Answers `POST /watch`: finds each job once, and then follows it on the node that has it.
 // See docs/dev/results.md#watching.
 
-import type { ChannelName, JobUpdate, JobWatch, WatchRequest, WatchResponse } from '@tsq/protocol'
+import {
+  type ChannelName,
+  isPendingState,
+  type JobUpdate,
+  findCallOf,
+  type JobWatch,
+  type WatchRequest,
+  type WatchResponse,
+} from '@tsq/protocol'
 
 import { adviceFor, type Grant } from '../../auth/grant.ts'
 import { andThen } from '../eventually.ts'
@@ -59,8 +67,8 @@ export class JobWatches {
   }
 
   readonly #start: StartWatch = (watch, tell) => {
-    if ('message_id' in watch) return this.#followHere(watch, tell)
-    if (!('refusal' in watch)) return this.#findAndFollow(watch, tell)
+    if ('id' in watch) return this.#findAndFollow(watch, tell)
+    if (!('refusal' in watch)) return this.#followHere(watch, tell)
     tell(watch.refusal)
     return () => {}
   }
@@ -71,8 +79,7 @@ export class JobWatches {
   }
 
   #findAndFollow(watch: JobWatch, tell: Tell): () => void {
-    const { topic, channel, id, each_node: asksEachNode = false } = watch
-    const find = { op: 'find', topic, channel, id, each_node: asksEachNode, timeout_ms: FIND_MS }
+    const find = { ...findCallOf(watch), each_node: watch.each_node === true, timeout_ms: FIND_MS }
     let stop: (() => void) | undefined
     let isStopped = false
     void andThen(this.#calls.answer([find]), ([reply]) => {
@@ -93,7 +100,9 @@ export class JobWatches {
       tell(isAnswer(found) ? endOf(watch, settings?.keepResults ?? true) : found)
       return undefined
     }
-    const { node, message_id: messageId } = found.job
+    const { node, state, message_id: messageId } = found.job
+    if (watch.identify === true && watch.for === 'result' && isPendingState(state))
+      tell({ outcome: 'changed', job: { id, message_id: messageId, state } })
     const onNode = { topic, channel, for: watch.for, message_id: messageId }
     const tellWithId = (update: JobUpdate): void =>
       tell('job' in update && update.job ? { ...update, job: { ...update.job, id, node } } : update)

@@ -7,6 +7,7 @@ import { PADDING_BYTE } from '@tsq/broker'
 import { BackupError, type OnProgress } from '@tsq/cluster'
 
 import { NodeFiles } from '../../system/node-files.ts'
+import { whyNoDataPath } from '../no-data-path.ts'
 import { encodeBackup, type Manifest } from './format.ts'
 import { findLosses } from './losses.ts'
 import { isOverwritten } from './overwritten.ts'
@@ -29,7 +30,7 @@ export async function backUp(
   onProgress?: OnProgress,
 ): Promise<BackupReport> {
   if (fs.statSync(path.join(dataPath, 'topics'), { throwIfNoEntry: false }) === undefined) {
-    throw new BackupError(`${dataPath} is not an nsqd data path: it has no topics directory`)
+    throw new BackupError(whyNoDataPath(dataPath))
   }
   const createdAt = new Date().toISOString()
   using snapshot = Snapshot.take(dataPath)

@@ -9,7 +9,9 @@ import { isRecordTopic, parseTopicName } from '@tsq/protocol'
 
 import { importState } from '../import/records.ts'
 import { hasNsqFiles, METADATA_FILE } from '../import/nsq/queue-files.ts'
+import { isMarkedDrained } from '../../system/drained-mark.ts'
 import { NodeFiles } from '../../system/node-files.ts'
+import { whyNoDataPath } from '../no-data-path.ts'
 import { findOtherBacklogs } from './other-backlogs.ts'
 import type { DataPathReport, Finding, TopicReport } from './report.ts'
 import { TopicCheck } from './topic-check.ts'
@@ -54,7 +56,7 @@ async function inspect(
   const files = new NodeFiles()
   const root = path.join(dataPath, 'topics')
   if (!fs.existsSync(root) && !hasNsqFiles(dataPath)) {
-    throw new StartupError(`${dataPath} is not an nsqd data path: it has no topics directory`)
+    throw new StartupError(whyNoDataPath(dataPath))
   }
   const findings: Finding[] = []
   const isMarkedRunning = files.readWhole(path.join(root, '.running')) !== undefined
@@ -104,6 +106,7 @@ async function inspect(
     topics.push(step.value)
     findings.push(...check.findings)
     if (mode !== 'drained') continue
+    if (check.isPartitioned) findings.push(partitionsFinding(dataPath, where))
     if (!isRecordTopic(name)) findings.push(...check.backlog)
     else if (check.backlog.length > 0)
       findings.push({ severity: 'note', where, text: 'has records of finished messages' })
@@ -117,6 +120,14 @@ async function inspect(
     bytes: topics.reduce((sum, { bytes }) => sum + bytes, 0),
     messages: topics.reduce((sum, { messages }) => sum + messages, 0),
   }
+}
+
+function partitionsFinding(dataPath: string, where: string): Finding {
+  if (isMarkedDrained(dataPath))
+    return { severity: 'note', where, text: 'is partitioned: the drain has left it to the cluster' }
+  const text =
+    'is partitioned, and no complete drain has handed its partitions over: run "tsq drain"'
+  return { severity: 'problem', where, text }
 }
 
 function segmentBytes(root: string, folders: readonly string[]): number {

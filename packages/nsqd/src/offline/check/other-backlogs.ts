@@ -2,8 +2,10 @@ import fs from 'node:fs'
 import path from 'node:path'
 
 import type { LogFiles } from '@tsq/broker'
+import { STRANDED_MARK } from '@tsq/cluster'
 import { exists } from '@tsq/daemon'
 
+import { isMarkedDrained } from '../../system/drained-mark.ts'
 import { describeReplaced, describeUnimported } from '../import/leftovers.ts'
 import { importState } from '../import/records.ts'
 import type { Finding } from './report.ts'
@@ -21,8 +23,14 @@ export function findOtherBacklogs(files: LogFiles, dataPath: string): Finding[] 
     for (const name of files.list(path.join(dataPath, parent))) {
       const copy = path.join(dataPath, parent, name)
       if (!fs.statSync(copy).isDirectory()) continue
-      if (files.list(path.join(copy, 'topics')).some((entry) => !entry.startsWith('.')))
-        add(`${parent}/${name}`, 'is a copy of a stream in NATS, and cannot be checked here')
+      if (files.list(path.join(copy, 'topics')).every((entry) => entry.startsWith('.'))) continue
+      if (files.readWhole(path.join(copy, STRANDED_MARK)) !== undefined)
+        add(`${parent}/${name}`, 'may have messages that NATS has lost: see "tsq stranded"')
+      else if (!isMarkedDrained(dataPath))
+        add(
+          `${parent}/${name}`,
+          'is a copy of a stream in NATS, and no complete drain has ended it',
+        )
     }
   }
   if (importState(dataPath) === 'wanted') add('.', 'has files of NSQ that were not imported')

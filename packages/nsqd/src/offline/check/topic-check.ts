@@ -42,6 +42,8 @@ export class TopicCheck {
   readonly losses: Finding[] = []
   /** The messages that are unfinished, or may be. */
   readonly backlog: Finding[] = []
+  /** Known once {@link run} has ended. */
+  isPartitioned = false
   readonly #files: LogFiles
   readonly #folder: string
   readonly #isDeep: boolean
@@ -145,8 +147,7 @@ export class TopicCheck {
     this.#unlessNewer(SETTINGS_FILE, () => {
       const rules = new TopicRules([], { maxReqTimeoutMs: Infinity })
       const { isDamaged, isPartitioned, ignored } = new TopicSettings(this.name, rules, content)
-      if (isPartitioned)
-        this.#addBacklog('is partitioned: its messages are in NATS, and cannot be checked here')
+      this.isPartitioned = isPartitioned
       if (isDamaged)
         this.#problem(
           SETTINGS_FILE,

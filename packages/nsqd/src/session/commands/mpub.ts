@@ -10,7 +10,7 @@ import {
 
 import type { CommandContext } from '../command-context.ts'
 import { type Input, NEED_MORE, PART, SIZE_BYTES, WAIT } from '../input.ts'
-import { checkDelay, checkExtMessage, publishExtMessage } from '../ext-message.ts'
+import { checkDelay, checkExtMessage, checkNumbered, publishExtMessage } from '../ext-message.ts'
 import { checkMpubCount, MAX_PUBLISHED_AT_ONCE, skipMessages } from '../mpub-walk.ts'
 import { delayLimitOf } from './delay-limit.ts'
 import { headerError, publishError } from './publishing.ts'
@@ -28,7 +28,7 @@ export function mpub(session: CommandContext, input: Input): number {
   return publishBatch(session, input, 'MPUB')
 }
 
-/** MPUB_EXT topic LF size(int32) count(int32) (size(int32) length(uint16) headers(JSON) body)* */
+/** MPUB_EXT topic [id] LF size(int32) count(int32) (size(int32) length(uint16) headers(JSON) body)* */
 export function mpubExt(session: CommandContext, input: Input): number {
   return publishBatch(session, input, 'MPUB_EXT')
 }
@@ -49,11 +49,11 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
   const { maxBodySize, maxMsgSize } = session.options
   const count = readCount(input, command, maxBodySize)
   if (count === NEED_MORE) return NEED_MORE
-  const batchId = command === 'MPUB' ? batchIdIn(session, input, count) : undefined
+  const batchId = batchIdIn(session, input, command, count)
   const first = input.bodyStart + COUNT_BYTES
   if (!walk.isInProgress) walk.begin(command, first - input.start, count, maxBodySize)
   const isWhole = walk.walk(input, maxMsgSize - (batchId === undefined ? 0 : NUMBERED_HEADER_BYTES))
-  if (command === 'MPUB_EXT') checkArrived(session, input)
+  if (command === 'MPUB_EXT') checkArrived(session, input, batchId !== undefined)
   if (!isWhole) {
     // The declared size is only a hint for how much to read, as in NSQ's nsqd.
     input.has(input.bodyStart, readUint32(input.bytes, input.next))
@@ -72,7 +72,15 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
     let from = Infinity
     const bodyBytes = end - start - some * SIZE_BYTES
     if (batchId !== undefined) {
-      from = topic.intake.publishNumbered(batchId, bytes, start, count, bodyBytes)
+      from = topic.intake.publishNumbered({
+        id: batchId,
+        source: bytes,
+        start,
+        count,
+        bytes: bodyBytes,
+        hasHeaders: command === 'MPUB_EXT',
+        hasDelays: walk.hasDelays,
+      })
     } else if (command === 'MPUB') {
       from = topic.intake.publishMany(bytes, start, some, bodyBytes, isContinued)
     } else {
@@ -94,23 +102,29 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
 }
 
 /** The id of a numbered batch. Like NSQ's nsqd, ignores the parameter of a client that has not negotiated it. */
-function batchIdIn(session: CommandContext, input: Input, count: number): string | undefined {
+function batchIdIn(
+  session: CommandContext,
+  input: Input,
+  command: Command,
+  count: number,
+): string | undefined {
   if (input.params < 2 || !session.identity.numbersBatches) return undefined
   const id = input.text(2)
-  if (!isBatchId(id)) throw new ProtocolError('E_INVALID', 'MPUB id is not that of a batch')
+  if (!isBatchId(id)) throw new ProtocolError('E_INVALID', `${command} id is not that of a batch`)
   if (count <= MAX_NUMBERED_MESSAGES) return id
-  const text = `MPUB too many numbered messages ${count} > ${MAX_NUMBERED_MESSAGES}`
+  const text = `${command} too many numbered messages ${count} > ${MAX_NUMBERED_MESSAGES}`
   throw new ProtocolError('E_BAD_BODY', text)
 }
 
 /** Checks the headers of messages that have arrived since the last call. */
-function checkArrived(session: CommandContext, input: Input): void {
+function checkArrived(session: CommandContext, input: Input, isNumbered: boolean): void {
   const walk = session.mpubWalk
   const { bytes, start } = input
   let limitMs: number | undefined
   try {
     forEachMessage(bytes, start + walk.checkedOffset, start + walk.offset, (from, to) => {
       const delayMs = checkExtMessage(bytes, from, to)
+      if (isNumbered) checkNumbered(bytes, from)
       if (delayMs === 0) return
       walk.hasDelays = true
       checkDelay(delayMs, (limitMs ??= delayLimitOf(session, input)))

@@ -29,7 +29,8 @@ export function pubExt(session: CommandContext, input: Input): number {
   try {
     delayMs = checkExtMessage(bytes, bodyStart, end)
     if (session.identity.declaredOnly === 'jobs' && isJob(bytes, bodyStart)) {
-      if (!session.admitJob(session.publishTargets.nameAt(input, 1), bytes, bodyStart)) return WAIT
+      const name = session.publishTargets.nameAt(input, 1)
+      if (!session.admitJob(name, bytes, bodyStart, end)) return WAIT
     }
     if (delayMs > 0) checkDelay(delayMs, delayLimitOf(session, input))
   } catch (error) {

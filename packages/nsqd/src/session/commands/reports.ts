@@ -1,6 +1,8 @@
 // The commands by which the holder of a lease reports a job's result and its progress.
 
+import { decodeText, type TextError } from '@tsq/daemon'
 import {
+  type HandlerResult,
   MAX_PROGRESS_BYTES,
   MAX_RESULT_BYTES,
   ProtocolError,
@@ -22,8 +24,12 @@ export function finExt(session: CommandContext, input: Input): number {
   const isEmpty = input.has(input.next, SIZE_BYTES) && readUint32(input.bytes, input.next) === 0
   const end = isEmpty ? input.bodyStart : input.readBody('FIN_EXT', MAX_RESULT_BYTES)
   if (end === NEED_MORE) return NEED_MORE
-  const text = input.bytes.toString('utf8', input.bodyStart, end)
-  const result = checkedResult(hasFailed ? { error: text } : { json: text })
+  // The reason of a failure is only shown to people, and is worth more with a wrong letter than not at all.
+  const result = checkedResult(
+    hasFailed
+      ? { error: input.bytes.toString('utf8', input.bodyStart, end) }
+      : jsonIn(input, end, 'the result'),
+  )
   session.subscriber.finish(input.bytes, input.from(1), result)
   return end
 }
@@ -33,11 +39,19 @@ export function progress(session: CommandContext, input: Input): number {
   checkLease(session, input, 'PROGRESS')
   const end = input.readBody('PROGRESS', MAX_PROGRESS_BYTES)
   if (end === NEED_MORE) return NEED_MORE
-  const json = input.bytes.toString('utf8', input.bodyStart, end)
-  const problem = progressProblem(json)
+  const { json = '', error } = jsonIn(input, end, 'the progress')
+  const problem = error ?? progressProblem(json)
   if (problem !== undefined) throw new ProtocolError('E_BAD_BODY', `PROGRESS ${problem}`)
   session.subscriber.reportProgress(input.bytes, input.from(1), json)
   return end
+}
+
+function jsonIn({ bytes, bodyStart }: Input, end: number, subject: string): HandlerResult {
+  try {
+    return { json: decodeText(bytes.subarray(bodyStart, end), subject) }
+  } catch (error) {
+    return { error: (error as TextError).message }
+  }
 }
 
 function checkLease(session: CommandContext, input: Input, command: 'FIN_EXT' | 'PROGRESS'): void {

@@ -55,9 +55,13 @@ export function scheduleMetrics(
   )
   metrics.gauge({
     name: 'nsqd_schedule_failing',
-    help: '1 while a schedule cannot publish, reported by every node that knows of the failure; otherwise absent',
+    help: '1 while a schedule cannot publish, reported by every node that knows of the failure; otherwise absent. The name * stands for the schedules that a queue stores',
     labelNames: ['schedule', 'topic'],
-    read: () => schedules.current?.failing.map(({ name, topic }) => [[name, topic], 1]) ?? [],
+    read: () =>
+      [
+        ...(schedules.current?.failing ?? []),
+        ...schedules.failingQueues.map((one) => ({ ...one, name: '*' })),
+      ].map(({ name, topic }) => [[name, topic], 1]),
   })
   return function* refresh() {
     const found: OwnedSchedule[] = []

@@ -1,6 +1,7 @@
 import type { Channel, ChannelStats, Steps, Topic, TopicPart, TopicStats } from '@tsq/broker'
 import type { Durations, Metrics, MetricSample } from '@tsq/daemon'
 
+import { countSchedules } from '../../unfinished.ts'
 import type { StaleDepths } from '../cluster-view.ts'
 import type { Lag, Lags } from '../lag.ts'
 import { levelOf } from '../level.ts'
@@ -74,6 +75,12 @@ const topicGauges: readonly MetricDefinition<Topic, TopicStats>[] = [
     '1 while ids within dedupe_for are missing on disk because the disk was full',
     (_, { parts }) => Number(parts.some((one) => one.retention.earlyDeletion?.losesIds)),
     (topic) => topic.intake.deduplicates,
+  ],
+  [
+    'nsqd_topic_schedules',
+    'schedules that the queue stores on this node',
+    (_, topic) => countSchedules(topic),
+    (_, count) => count > 0,
   ],
   [
     'nsqd_topic_settings_damaged',

@@ -20,6 +20,7 @@ export interface Reply {
   readonly messages: { readonly token: string }[]
   readonly settings: Record<string, unknown>
   readonly waiting: number
+  readonly deferred: number
   readonly in_flight: number
   readonly paused: boolean
 }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { batchIdOf, NUMBERED_HEADER_BYTES, numberedIdOf } from '@tsq/protocol'
+import { batchIdOf, NUMBERED_HEADER_BYTES, numberedIdOf, withHeaders } from '@tsq/protocol'
 import { batch } from '@tsq/testing'
 
 import { joinedWorld, type World } from '../growing/world.ts'
@@ -12,8 +12,16 @@ const EVENTS = 'topic=e&channel=c'
 const ID = batchIdOf('0123456789abcdef01')
 const BODIES = Array.from({ length: 12 }, (_, i) => String(i))
 
+const headed = (headers: string): Buffer[] =>
+  BODIES.map((body) => withHeaders(Buffer.from(headers), Buffer.from(body)))
+
 /** Sends one command to the first machine, and returns the response. */
-async function ask(world: World, line: string, bodies: readonly string[], numbers = true) {
+async function ask(
+  world: World,
+  line: string,
+  bodies: readonly (string | Buffer)[],
+  numbers = true,
+) {
   const responses: string[] = []
   const connection = world.first.connect({
     onResponse: (data) => responses.push(data.toString()),
@@ -51,6 +59,14 @@ test('a partitioned topic stores a batch once, through any node and after a fail
   assert.equal(await resend(world.c), BODIES.length)
 })
 
+test('a partitioned topic keeps the headers and the delay of a batch, and stores it once', async () => {
+  const { world } = await eventsIn({ partitions: 3 })
+  const line = `MPUB_EXT e ${batchIdOf('f'.repeat(18))}`
+  for (const _ of [1, 2]) assert.equal(await ask(world, line, headed('{"##defer":"600000"}')), 'OK')
+  const counts = await world.must(world.b, `GET /channel/counts?${EVENTS}&cluster=true`)
+  assert.deepEqual([counts.waiting, counts.deferred], [BODIES.length, BODIES.length])
+})
+
 test('a replicated topic stores a batch once, also after a restart', async () => {
   const { world, resend } = await eventsIn({ max_attempts: 3 })
   assert.equal(await resend(world.a), BODIES.length)
@@ -81,5 +97,13 @@ test('a batch that cannot be numbered is refused, and other clients may send any
   assert.match(await ask(world, 'MPUB e "}', BODIES), /^E_INVALID/)
   assert.match(await ask(world, `MPUB e ${ID}`, many), /^E_BAD_BODY/)
   assert.match(await ask(world, `MPUB e ${ID}`, [large]), /^E_BAD_MESSAGE/)
+  for (const headers of [
+    '',
+    '{}',
+    ' {"a":1}',
+    '{"a":1,"##id":"x"}',
+    `{"a":"${'x'.repeat(32_700)}"}`,
+  ])
+    assert.match(await ask(world, `MPUB_EXT e ${ID}`, headed(headers)), /^E_BAD/)
   assert.equal(await ask(world, 'MPUB e "}', BODIES, false), 'OK')
 })

@@ -4,6 +4,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { silentLogger } from '@tsq/daemon'
+
+import { Drain } from '../../../src/drain.ts'
 import { clusterWith, idsOf, leaderOf, publishTo, subscribe } from '../support.ts'
 
 const FLAGS = { msgTimeoutMs: 60_000 }
@@ -37,6 +40,35 @@ test('a drain keeps delivering until it has a successor', async () => {
   deliveries[0]!.respond('FIN')
   await timeline.pass(1_000)
   assert.deepEqual(idsOf(deliveries), [1, 3, 2])
+})
+
+test('the last node to drain takes over a shard without a leader, and delivers its backlog', async () => {
+  const cluster = await clusterWith({ partitions: 1 }, FLAGS)
+  const { timeline } = cluster
+  const leader = leaderOf(cluster)!
+  assert.ok(await publishTo(cluster, leader, { id: 1, key: 0 }))
+  const [last, ...others] = cluster.listening.filter((node) => node !== leader)
+  // Like a node that has just started, it has not claimed the shard yet.
+  last!.coordinator.shards.standsDown = () => true
+  for (const node of [...others, leader]) node.kill()
+  await timeline.pass(10_000)
+  const { broker, replication } = last!
+  const drain = new Drain({
+    broker,
+    logger: silentLogger(),
+    replication,
+    schedules: { localNames: [] },
+  })
+  let isDrained = false
+  void drain.drained.then(() => (isDrained = true))
+  drain.begin()
+  last!.coordinator.shards.standsDown = () => false
+  await timeline.pass(60_000)
+  assert.deepEqual([isDrained, drain.left], [false, 1])
+  const deliveries = subscribe(cluster)
+  assert.ok(await timeline.until(() => deliveries.length === 1, 10_000))
+  deliveries[0]!.respond('FIN')
+  assert.ok(await timeline.until(() => isDrained, 10_000))
 })
 
 test('a shutdown waits for a handler within the grace period, and delivers no more', async () => {

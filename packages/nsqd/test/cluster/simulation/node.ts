@@ -24,6 +24,7 @@ import { migrateChannel } from '../../../src/migrations/index.ts'
 import { FlowMonitor } from '../../../src/flow/monitor.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { type OpenSchedules, openShared } from '../../../src/schedules/open.ts'
+import { QueueSchedules } from '../../../src/schedules/queue/queue-schedules.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
 import type { Transport } from '../../../src/session/transport.ts'
 import { Connection, type ConnectionEvents } from './connection.ts'
@@ -82,6 +83,7 @@ export class SimulatedNode {
   readonly warnings: RecentWarnings
   readonly notes: string[] = []
   schedules: OpenSchedules | undefined
+  queueSchedules: QueueSchedules | undefined
   /** What its nsqlookupds report when it stops. */
   tombstonesAtStop = { topics: [] as TopicName[], isComplete: true }
   /** Whether its wait for the replicated topics is over. Local topics are served from the start. */
@@ -203,6 +205,7 @@ export class SimulatedNode {
     const { signal } = this.#schedulesEnd
     const limits = { maxMsgSize: OPTIONS.maxMsgSize, maxSleepMs: 15_000 }
     const context = { ...limits, broker, files, folder, configured, signal, address: () => name }
+    this.queueSchedules = new QueueSchedules(context)
     this.replication.whenOpen((coordinator) => {
       if (!this.isStopping) this.schedules = openShared(context, coordinator)
     })
@@ -244,6 +247,7 @@ export class SimulatedNode {
     const { coordinator } = this.replication
     this.isStopping = true
     this.#schedulesEnd.abort()
+    this.queueSchedules?.stop()
     if (this.schedules !== undefined) await this.schedules.close()
     await waitOutGrace(this.broker, OPTIONS.shutdownGraceMs, coordinator?.shards)
     await coordinator?.handOver()

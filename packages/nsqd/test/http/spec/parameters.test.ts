@@ -67,6 +67,7 @@ const VALUES: Record<string, string> = {
   declared: 'false',
   existing: '',
   queue: 'false',
+  renew: 'false',
   replicated: 'false',
   durable: 'false',
   partitions: '1',

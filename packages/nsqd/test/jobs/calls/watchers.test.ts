@@ -124,7 +124,7 @@ test('a request or a watch with a wrong field is refused by its name', () => {
   const requests = [
     [[], /expected a JSON object/],
     [{ wait: 1 }, /"wait" is not a field/],
-    [{ wait_ms: 25_001 }, /wait_ms must be an integer from 0 to 25000/],
+    [{ wait_ms: 10_001 }, /wait_ms must be an integer from 0 to 10000/],
     [{ watch: [{ id: 'a' }] }, /watch must be a list of up to 1000 objects with an integer key/],
     [{ watch: watches(1_001) }, /up to 1000/],
     [{ forget: ['1'] }, /forget must be/],

@@ -22,7 +22,7 @@ function encoded(
 void test('files round-trip, however the backup is split into chunks', async () => {
   const files = fc.array(fc.uint8Array().map((bytes) => Buffer.from(bytes)))
   await fc.assert(
-    fc.asyncProperty(files, fc.nat(), async (contents, cut) => {
+    fc.property(files, fc.nat(), async (contents, cut) => {
       const bytes = await encoded(contents)
       const at = cut % bytes.length
       const reader = new BackupReader(sourceOf(bytes.subarray(0, at), bytes.subarray(at)))

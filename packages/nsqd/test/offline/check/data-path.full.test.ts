@@ -123,9 +123,9 @@ describe('a check of a data path', () => {
     const dataPath = await writeDataPath(t)
     const file = path.join(folderOf(dataPath), 'topic.json')
     const { crc: _, ...state } = JSON.parse(fs.readFileSync(file, 'utf8')) as { crc: number }
-    fs.writeFileSync(file, JSON.stringify({ ...state, version: 3 }))
+    fs.writeFileSync(file, JSON.stringify({ ...state, version: 4 }))
     fs.writeFileSync(path.join(folderOf(dataPath), 'settings.json'), '{')
-    const newer = 'was written by a newer tsq (format 3, this version supports up to 2)'
+    const newer = 'was written by a newer tsq (format 4, this version supports up to 3)'
     const [first, second] = await problemsOf(dataPath)
     assert.equal(first, `topic.json ${newer}: on startup, nsqd exits with an error`)
     assert.equal(
@@ -228,6 +228,12 @@ describe('a check of a data path', () => {
     await assert.rejects(describeDataPath(folder), { message })
     await (await runNsqd(t, { dataPath: folder })).close()
     assert.deepEqual((await checkDataPath(folder)).topics, [])
+  })
+
+  it('names the data paths inside a directory that is none', async (t) => {
+    const folder = await temporaryFolder(t)
+    fs.mkdirSync(path.join(folder, 'nsqd-1/topics'), { recursive: true })
+    await assert.rejects(checkDataPath(folder), { message: /; did you mean \S+nsqd-1\?$/ })
   })
 
   it('accepts messages with headers, and reports broken headers', async (t) => {

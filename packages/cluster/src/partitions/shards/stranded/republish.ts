@@ -1,5 +1,6 @@
 import {
   type Broker,
+  childCountOf,
   isKeptTopic,
   KEPT,
   type Publisher,
@@ -97,7 +98,8 @@ function publish(
 ): () => Promise<void> {
   const { intake } = publisher
   const body = frame.subarray(MESSAGE_BODY_OFFSET + (hasHeaders ? HEADERS_KIND_BYTES : 0))
-  const delayMs = Math.max(Math.ceil(dueMs - wallMs), 0)
+  // The children of a parent get new places, maybe in other partitions, so it can only follow them.
+  const delayMs = childCountOf(dueMs) === undefined ? Math.max(Math.ceil(dueMs - wallMs), 0) : 0
   let from = publisher.endSequence
   if (channels !== 'all')
     for (const channel of channels) intake.publishFor(channel as ChannelName, body, hasHeaders)

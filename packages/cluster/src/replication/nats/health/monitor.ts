@@ -2,6 +2,8 @@
 
 import type { HttpClient } from '@tsq/daemon'
 
+import type { MetaCluster } from './members.ts'
+
 export interface Monitored {
   readonly name: string
   readonly version: string
@@ -91,4 +93,15 @@ export async function readIsCurrent(
 ): Promise<boolean> {
   const { status } = await client.request(new URL('/healthz', url), { method: 'GET', signal })
   return status === 200
+}
+
+/** Undefined for a server outside a cluster. @throws {Error} if it does not respond. */
+export async function readMetaCluster(
+  client: Pick<HttpClient, 'request'>,
+  url: URL,
+  signal: AbortSignal,
+): Promise<MetaCluster | undefined> {
+  const { status, text } = await client.request(new URL('/jsz', url), { method: 'GET', signal })
+  if (status !== 200) throw new Error(`response ${status}`)
+  return (JSON.parse(text) as { readonly meta_cluster?: MetaCluster }).meta_cluster
 }

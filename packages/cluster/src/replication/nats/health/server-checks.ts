@@ -1,9 +1,10 @@
 import type { Logger } from '@tsq/broker'
-import type { NatsServerSnapshot } from '@tsq/admin/stats'
+import type { Members, NatsServerSnapshot } from '@tsq/admin/stats'
 import { StartupError } from '@tsq/daemon'
 
 import { reasonOf } from '../api.ts'
 import { type Greeting, isTooOld, type NatsAddress, OLDEST_NATS_SERVER } from '../nats-server.ts'
+import { membersOf, type MetaCluster } from './members.ts'
 import type { Monitored } from './monitor.ts'
 
 /** How long the greeting of a suitable server is reused. One that requires TLS logs an error for each greeting that is read. */
@@ -24,6 +25,7 @@ export interface ServerChecksContext {
   readGreeting(address: NatsAddress): Promise<Greeting>
   readMonitor(url: URL): Promise<Monitored>
   readIsCurrent(url: URL): Promise<boolean>
+  readMetaCluster(url: URL): Promise<MetaCluster | undefined>
 }
 
 type Dated<T> = T & { readonly atMs: number }
@@ -105,6 +107,16 @@ export class ServerChecks {
       return isCurrent ? [] : [name ?? url.host]
     })
     return (await Promise.all(names)).flat()
+  }
+
+  /** Asks the monitored servers now, and prefers the answer of their leader. Undefined if none responds. */
+  async members(): Promise<Members | undefined> {
+    const asked = Array.from(this.#monitored, async ([url, { name }]) => {
+      const meta = await this.#context.readMetaCluster(url).catch(() => undefined)
+      return meta === undefined ? [] : [membersOf(name, meta)]
+    })
+    const views = (await Promise.all(asked)).flat()
+    return views.find((one) => one.from_leader) ?? views[0]
   }
 
   /** Call for a server that was unavailable, since it may return with another version. */

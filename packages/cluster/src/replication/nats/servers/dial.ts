@@ -3,13 +3,12 @@
 import { isIP } from 'node:net'
 import type { ConnectionOptions, SecureContextOptions } from 'node:tls'
 
-import type { NatsConnection, NodeConnectionOptions } from '@nats-io/transport-node'
+import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node'
 import { hostPort } from '@tsq/daemon'
 import { withTrust } from '@tsq/protocol/tls'
 
 import { authenticatorsFor, type LoginOptions } from '../login.ts'
 import { checkServer, type Greeting, type NatsAddress, readGreeting } from '../nats-server.ts'
-import { connectOrClose } from './connect.ts'
 import { withHandshakeHint } from './handshake-hint.ts'
 
 /** The library passes these options to Node's `tls.connect`. */
@@ -65,7 +64,7 @@ export async function dial(
   check(greeting.max_payload)
   const wantsTls = address.wantsTls || isTlsFirst || isTlsRequired || greeting.tls_required
   const startMs = performance.now()
-  const connection = await connectOrClose({
+  const connection = await connect({
     // The library would look the name up again, without a limit on the lookups in progress.
     servers: hostPort(greeting.peerAddress ?? address.host, address.port),
     authenticator,

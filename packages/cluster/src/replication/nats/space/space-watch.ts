@@ -176,9 +176,12 @@ export class SpaceWatch {
     if (wasFull === (full !== undefined)) return
     if (wasFull) context.logger.info('NATS has room, accepting publishes again')
     else
-      context.logger.error(`${this.refusal}. Publishes are refused until consumers catch up`, {
-        about: 'nats_space',
-      })
+      context.logger.error(
+        `${this.refusal}. Publishes are refused until consumers or retention free space`,
+        {
+          about: 'nats_space',
+        },
+      )
   }
 }
 

@@ -2,6 +2,7 @@
 
 import type { Socket } from 'node:net'
 
+import type { BodyReader } from '../../../net/body-budget.ts'
 import type { ConnectionMemory, MemoryHolder } from '../../../net/connection-memory.ts'
 import { descriptorOf, writeDirectly } from '../../../net/direct-write.ts'
 import { ReadBuffer } from '../../../net/read-buffer.ts'
@@ -43,7 +44,7 @@ type Request = RequestHead & { complete: boolean }
  * Input that must wait is put back into the paused socket. The socket therefore reports its end only after the last
  * request, and Node's parser can take over between any two.
  */
-export class FastConnection implements Responder, MemoryHolder {
+export class FastConnection implements Responder, MemoryHolder, BodyReader {
   heldBytes = 0
   readonly #socket: Socket
   readonly #descriptor: number
@@ -56,6 +57,7 @@ export class FastConnection implements Responder, MemoryHolder {
   #onBody: ((outcome: BodyOutcome) => void) | undefined
   /** The received part of a body that takes several reads. */
   #partial: ReadBuffer | undefined
+  #waitsForMemory = false
   #response: 'pending' | 'writing' | 'written' = 'pending'
   /** Of the response that is being written. */
   #onUnsent: (() => void) | undefined
@@ -80,6 +82,7 @@ export class FastConnection implements Responder, MemoryHolder {
 
   #wantsInput(): boolean {
     if (this.#request === undefined) return true
+    if (this.#waitsForMemory) return false
     return this.#missingBytes > 0 && (this.#onBody !== undefined || this.#response !== 'pending')
   }
 
@@ -139,7 +142,7 @@ export class FastConnection implements Responder, MemoryHolder {
     if (done !== undefined && (this.#missingBytes > 0 || this.#partial !== undefined)) {
       this.#partial ??= new ReadBuffer()
       this.#partial.append(part)
-      if (this.#missingBytes > 0) this.#context.memory?.set(this, this.#partial.length)
+      if (this.#missingBytes > 0) this.#countPartial(this.#partial.length)
     }
     if (this.#missingBytes > 0) return
     const body = this.#partial?.view() ?? part
@@ -149,6 +152,18 @@ export class FastConnection implements Responder, MemoryHolder {
     this.#waitedMs = 0
     if (done === undefined) this.#proceed()
     else done({ kind: 'body', body })
+  }
+
+  #countPartial(bytes: number): void {
+    const { memory } = this.#context
+    if (memory === undefined) return
+    memory.set(this, bytes)
+    this.#waitsForMemory = !memory.bodies.received(this, bytes)
+  }
+
+  resumeBody(): void {
+    this.#waitsForMemory = false
+    this.#resumeLater(false)
   }
 
   #holdBack(bytes: Buffer, isSmall: boolean): void {
@@ -184,7 +199,7 @@ export class FastConnection implements Responder, MemoryHolder {
   // ---- Output ---------------------------------------------------------------------------------------------------
 
   send(reply: HttpReply, options: ReplyOptions): void {
-    this.#context.memory?.set(this, 0)
+    if (this.heldBytes > 0) this.#releaseBody()
     if (this.#response !== 'pending' || !this.#socket.writable) {
       reply.onUnsent?.()
       return
@@ -197,6 +212,11 @@ export class FastConnection implements Responder, MemoryHolder {
     const unreadBytes = this.#socket.writableLength
     if (unreadBytes > MIN_COUNTED_BYTES) this.#context.memory?.set(this, unreadBytes)
     this.#proceed()
+  }
+
+  #releaseBody(): void {
+    this.#context.memory?.set(this, 0)
+    this.#context.memory?.bodies.release(this)
   }
 
   stream(): never {
@@ -260,7 +280,7 @@ export class FastConnection implements Responder, MemoryHolder {
 
   readonly #leave = (): void => {
     this.#input = 'gone'
-    this.#context.memory?.set(this, 0)
+    this.#releaseBody()
     this.#onLeft()
   }
 }

@@ -1,7 +1,7 @@
 // Hot: runs for every request on the fast path.
 //
 // This is not an HTTP parser. It matches a small subset of requests that can only be read in one way, and leaves all others,
-// valid or not, to Node's parser (docs/dev/packaging.md#the-http-fast-path).
+// valid or not, to Node's parser (docs/dev/delivery.md#the-http-fast-path).
 //
 // head   => ("GET" | "POST" | "PUT") " " path ["?" query] " HTTP/1." ("0" | "1") CRLF (header CRLF)+ CRLF
 // path   => "/" word ["/" word]

@@ -8,6 +8,7 @@ import { actOnMany, type Queue } from '../../api/actions.ts'
 import { useConfirm } from '../../state/confirm.tsx'
 import { useMay } from '../../state/session.tsx'
 import type { Action } from './action-dialog.tsx'
+import { VERBS } from './queue-actions.tsx'
 
 /** Maximum number of targets in a bulk request. */
 const BULK_LIMIT = 1000
@@ -44,10 +45,6 @@ export function BulkActions({ kind, targets, onDone }: BulkActionsProps) {
   )
 }
 
-const VERBS = { pause: 'Pause', unpause: 'UnPause', empty: 'Empty', delete: 'Delete' } as const
-/** Maximum number of names listed in the confirmation. */
-const NAMED = 5
-
 function bulkAction(
   action: BulkRequest['action'],
   kind: BulkActionsProps['kind'],
@@ -55,16 +52,11 @@ function bulkAction(
   onDone: () => void,
 ): Action {
   const count = plural(targets.length, kind)
-  const isLoss = action === 'empty' || action === 'delete'
-  const names = targets.slice(0, NAMED).map(({ topic, channel }) => channel ?? topic)
-  const rest = targets.length > NAMED ? ` and ${targets.length - NAMED} more` : ''
-  const warning = isLoss ? " Their messages are lost; this can't be undone." : ''
   return {
     title: `${VERBS[action]} ${count}?`,
-    text: `${names.join(', ')}${rest}.${warning}`,
     verb: `${VERBS[action]} ${count}`,
-    ...(isLoss && { typed: `${action} ${targets.length}` }),
-    run: () => actOnMany({ action, targets }),
+    change: actOnMany({ action, targets }),
+    typed: `${action} ${targets.length}`,
     onDone,
   }
 }

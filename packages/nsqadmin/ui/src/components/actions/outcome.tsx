@@ -1,52 +1,58 @@
-import { Notice } from '@tsq/ui'
-import { plural } from '@tsq/ui/format'
+// Shows a preview or an outcome. The server has worded both, for the command line and the audit log too.
+
+import { Notice, type Tone } from '@tsq/ui'
 import { useEffect, useRef } from 'react'
 
-import type { ActionResult } from '../../../../src/api.ts'
-import { explain } from '../../lib/explain.ts'
+import type { Outcome, Preview } from '../../../../src/api.ts'
+import { asSentence, explain } from '../../lib/explain.ts'
 import { errorText } from '../ui.tsx'
+import styles from './outcome.module.css'
 
-interface OutcomeProps {
-  readonly of: {
-    readonly data: ActionResult | undefined
-    readonly error: unknown
-  }
-  /** The success text, given the message count over all nodes. */
-  readonly done: (messages: number) => string
+export const OUTCOME_TONES: Readonly<Record<Outcome['status'], Tone>> = {
+  done: 'good',
+  unchanged: 'warn',
+  partial: 'warn',
+  failed: 'bad',
 }
 
-/** The result of an action that ran without a dialog. */
-export function Outcome({ of: { data, error }, done }: OutcomeProps) {
-  const worked = data?.results.filter(({ ok }) => ok) ?? []
-  const failed = data?.results.filter(({ ok }) => !ok) ?? []
-  const messages = worked.reduce((sum, { count = 0 }) => sum + count, 0)
-  const skipped = worked.reduce((sum, one) => sum + (one.skipped ?? 0), 0)
+/** The nodes that a preview or outcome lacks, and its side effects. */
+export function Remarks({ gaps, notes }: Pick<Preview, 'gaps' | 'notes'>) {
+  return (
+    <>
+      {gaps.length === 0 ? undefined : (
+        <Notice tone="warn">{gaps.map((gap) => asSentence(explain(gap))).join('\n')}</Notice>
+      )}
+      {notes.length === 0 ? undefined : (
+        <ul className={styles['notes']}>
+          {[...new Set(notes)].map((note) => (
+            <li key={note}>{asSentence(explain(note))}</li>
+          ))}
+        </ul>
+      )}
+    </>
+  )
+}
+
+interface OutcomeViewProps {
+  /** A request that may not have ended yet. */
+  readonly of: { readonly data?: Outcome | undefined; readonly error?: unknown }
+}
+
+export function OutcomeView({ of: { data, error } }: OutcomeViewProps) {
   const status = useRef<HTMLDivElement>(null)
   // A long form ends below the window, where the user would miss the result.
   useEffect(() => {
     if (data !== undefined || error) status.current?.scrollIntoView({ block: 'nearest' })
   }, [data, error])
   return (
-    <div role="status" ref={status}>
+    <div role="status" ref={status} className={styles['outcome']} data-status={data?.status}>
       {error ? <Notice tone="bad">{errorText(error)}</Notice> : undefined}
-      {worked.length === 0 ? undefined : <Notice tone="good">{done(messages)}</Notice>}
-      {skipped === 0 ? undefined : (
-        <Notice tone="warn">Skipped {plural(skipped, 'unread message')}.</Notice>
+      {data === undefined ? undefined : (
+        <>
+          <Notice tone={OUTCOME_TONES[data.status]}>{data.summary}</Notice>
+          <Remarks {...data} />
+        </>
       )}
-      {data?.warnings?.map((warning) => (
-        <Notice key={warning} tone="warn">
-          {warning}
-        </Notice>
-      ))}
-      {failed.map(({ node, error: reason = '' }) => (
-        <Notice key={node} tone="bad">
-          {failureOf(node, explain(reason))}
-        </Notice>
-      ))}
     </div>
   )
-}
-
-function failureOf(node: string, reason: string): string {
-  return reason.startsWith(node) ? reason : `${node}: ${reason}`
 }

@@ -2,40 +2,53 @@
 
 import { Button } from '@tsq/ui'
 
-import { act, type Queue, type QueueAction } from '../../api/actions.ts'
+import { act, changeSettings, type Queue, type QueueAction } from '../../api/actions.ts'
 import { useConfirm } from '../../state/confirm.tsx'
 import { useMay } from '../../state/session.tsx'
 import type { Action } from './action-dialog.tsx'
+
+export const VERBS = {
+  pause: 'Pause',
+  unpause: 'Resume',
+  empty: 'Empty',
+  delete: 'Delete',
+} as const
 
 interface QueueActionsProps {
   readonly queue: Queue
   /** For a channel that is a job queue, the name that its users know. */
   readonly queueName?: string | undefined
   readonly isPaused: boolean
+  readonly isHeld?: boolean
   readonly onDeleted: () => void
 }
 
-export function QueueActions({ queue, queueName, isPaused, onDeleted }: QueueActionsProps) {
+export function QueueActions({ queue, queueName, isPaused, isHeld, onDeleted }: QueueActionsProps) {
   const mayAct = useMay('operator')
   const mayDelete = useMay('admin')
-  const kind = queue.channel === undefined ? 'Topic' : 'Channel'
   const confirmAction = useConfirm()
   if (!mayAct) return undefined
-  const confirmQueueAction = (action: QueueAction): void =>
-    confirmAction(queueAction(action, queue, onDeleted, queueName))
+  const kind = queueName ? 'Queue' : queue.channel === undefined ? 'Topic' : 'Channel'
+  const button = (action: QueueAction) => (
+    <Button
+      kind={action === 'empty' || action === 'delete' ? 'danger' : 'plain'}
+      onClick={() => confirmAction(queueAction(action, queue, onDeleted, queueName))}
+    >
+      {VERBS[action]} {kind}
+    </Button>
+  )
+  const endHold = (): void =>
+    confirmAction({
+      title: `End the hold of ${queueName ?? queue.channel}?`,
+      verb: 'End hold',
+      change: changeSettings(queue, { hold_until: 'off' }),
+    })
   return (
     <>
-      <Button onClick={() => confirmQueueAction(isPaused ? 'unpause' : 'pause')}>
-        {isPaused ? 'UnPause' : 'Pause'} {queueName === undefined ? kind : 'Queue'}
-      </Button>
-      <Button kind="danger" onClick={() => confirmQueueAction('empty')}>
-        Empty Queue
-      </Button>
-      {mayDelete ? (
-        <Button kind="danger" onClick={() => confirmQueueAction('delete')}>
-          Delete {kind}
-        </Button>
-      ) : undefined}
+      {isHeld === true ? <Button onClick={endHold}>End Hold</Button> : undefined}
+      {button(isPaused ? 'unpause' : 'pause')}
+      {button('empty')}
+      {mayDelete ? button('delete') : undefined}
     </>
   )
 }
@@ -49,38 +62,13 @@ export function queueAction(
 ): Action {
   const { topic, channel } = queue
   const name = queueName ?? (channel === undefined ? topic : `${topic}/${channel}`)
-  const typed = queueName ?? channel ?? topic
-  const kind = channel === undefined ? 'topic' : 'channel'
-  const run = () => act(action, queue)
-  switch (action) {
-    case 'pause':
-      return {
-        title: `Pause ${name}?`,
-        text:
-          channel === undefined
-            ? 'Publishing continues, and messages wait in the topic: no channel gets more until it is unpaused.'
-            : 'Consumers of this channel get no more messages until it is unpaused. Messages wait.',
-        verb: 'Pause',
-        run,
-      }
-    case 'unpause':
-      return { title: `UnPause ${name}?`, text: 'Messages flow again.', verb: 'UnPause', run }
-    case 'empty':
-      return {
-        title: `Empty ${name}?`,
-        text: `Every message that waits in this ${kind} is discarded, on every node. This can't be undone.`,
-        verb: 'Empty Queue',
-        typed,
-        run,
-      }
-    case 'delete':
-      return {
-        title: `Delete ${name}?`,
-        text: `The ${kind} and all its messages are deleted, on every node. This can't be undone.`,
-        verb: `Delete ${kind}`,
-        typed,
-        run,
-        onDone: onDeleted,
-      }
+  return {
+    title: `${VERBS[action]} ${name}?`,
+    verb: VERBS[action],
+    change: act(action, queue),
+    typed: queueName ?? channel ?? topic,
+    onDone: ({ status }) => {
+      if (action === 'delete' && status === 'done') onDeleted?.()
+    },
   }
 }

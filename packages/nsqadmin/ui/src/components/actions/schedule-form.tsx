@@ -1,21 +1,21 @@
-import { useMutation, useQueryClient } from '@tanstack/react-query'
 import { type FormEvent, useState } from 'react'
-import { Button, Field, inputClass, monoInputClass, Notice, Panel, Row, TextInput } from '@tsq/ui'
+import { Button, Field, inputClass, monoInputClass, Notice, TextInput } from '@tsq/ui'
 
-import type { ScheduleRow } from '../../../../src/api.ts'
+import type { Outcome, ScheduleRow } from '../../../../src/api.ts'
 import { setSchedule } from '../../api/actions.ts'
-import { liveQueries } from '../../api/queries.ts'
+import { useChange } from '../../state/use-change.ts'
+import { Dialog, DialogButtons } from '../layout/dialog.tsx'
 import styles from '../messages/messages.module.css'
 import { errorText } from '../ui.tsx'
 
 interface ScheduleFormProps {
   /** Empty for a new one. */
   readonly schedule: Partial<ScheduleRow>
+  readonly onSaved: (outcome: Outcome) => void
   readonly onClose: () => void
 }
 
-export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
-  const queries = useQueryClient()
+export function ScheduleForm({ schedule, onSaved, onClose }: ScheduleFormProps) {
   const [name, setName] = useState(schedule.name ?? '')
   const [topic, setTopic] = useState(schedule.topic ?? '')
   const [when, setWhen] = useState(schedule.cron ?? schedule.every ?? '')
@@ -25,17 +25,21 @@ export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
   const [body, setBody] = useState(schedule.body ?? '')
   const [key, setKey] = useState(schedule.key ?? '')
   const [id, setId] = useState(schedule.id ?? '')
+  const [jobName, setJobName] = useState(schedule.job_name ?? '')
   const isInterval = /^(\d[\d.]* ?[a-z]+ ?)+$/.test(when.trim())
-  const saving = useMutation({
-    mutationFn: () =>
+  const saving = useChange(onSaved)
+  const submit = (event: FormEvent): void => {
+    event.preventDefault()
+    saving.send(
       setSchedule(name.trim(), {
         topic: topic.trim(),
         body,
         missed,
         replace: schedule.name !== undefined,
+        if_revision: schedule.revision,
         ...(key !== '' && { key }),
         ...(id !== '' && { id }),
-        job_name: schedule.job_name,
+        ...(jobName !== '' && { job_name: jobName }),
         priority: schedule.priority,
         max_attempts: schedule.max_attempts,
         retry: schedule.retry,
@@ -43,15 +47,22 @@ export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
         ...(isInterval ? { every: when.trim() } : { cron: when, zone }),
         ...(missed === 'all' && { max_missed: maxMissed }),
       }),
-    onSuccess: () => queries.invalidateQueries(liveQueries()).then(onClose),
-  })
-  const submit = (event: FormEvent): void => {
-    event.preventDefault()
-    saving.mutate()
+    )
   }
   const isComplete = [name, topic, when, body].every((text) => text.trim() !== '')
   return (
-    <Panel title={schedule.name === undefined ? 'New schedule' : `Edit ${schedule.name}`}>
+    <Dialog
+      title={schedule.name === undefined ? 'New schedule' : `Edit ${schedule.name}`}
+      onClose={onClose}
+      isBusy={saving.isPending}
+    >
+      {schedule.declared || schedule.configured ? (
+        <Notice tone="warn">
+          It comes from{' '}
+          {schedule.configured ? "nsqd's configuration file" : "an application's code"}, so change
+          it there too.
+        </Notice>
+      ) : undefined}
       <form onSubmit={submit} className={styles['form']}>
         <div className={styles['tools']}>
           {schedule.name === undefined ? (
@@ -70,6 +81,9 @@ export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
               <TextInput value={zone} onText={setZone} />
             </Field>
           )}
+          <Field label="Job name (for a NamedQueue)">
+            <TextInput value={jobName} onText={setJobName} placeholder="optional" />
+          </Field>
           <Field label="Key (optional)">
             <TextInput value={key} onText={setKey} />
           </Field>
@@ -110,13 +124,15 @@ export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
           />
         </Field>
         {saving.error === null ? undefined : <Notice tone="bad">{errorText(saving.error)}</Notice>}
-        <Row>
+        <DialogButtons>
+          <Button onClick={onClose} disabled={saving.isPending}>
+            Cancel
+          </Button>
           <Button type="submit" kind="primary" disabled={!isComplete || saving.isPending}>
             Save
           </Button>
-          <Button onClick={onClose}>Cancel</Button>
-        </Row>
+        </DialogButtons>
       </form>
-    </Panel>
+    </Dialog>
   )
 }

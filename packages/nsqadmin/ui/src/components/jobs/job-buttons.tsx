@@ -4,11 +4,16 @@ import { Button } from '@tsq/ui'
 
 import type { CancelRequest } from '../../../../src/api.ts'
 import type { JobDetail, ListedJob } from '../../../../src/queue-api.ts'
-import { promoteMessage, rerunJob, settleDead } from '../../api/actions.ts'
-import { queueName } from '../../lib/jobs.ts'
+import {
+  cancelMessage,
+  type Change,
+  promoteMessage,
+  rerunJob,
+  settleDead,
+} from '../../api/actions.ts'
+import { waitsForChildren } from '../../lib/jobs.ts'
 import { useConfirm } from '../../state/confirm.tsx'
 import { useMay } from '../../state/session.tsx'
-import type { Action } from '../actions/action-dialog.tsx'
 import { CancelButton } from '../messages/peek.tsx'
 
 interface JobButtonsProps {
@@ -26,39 +31,24 @@ interface JobButtonsProps {
 export function JobButtons({ request, channel, state, name, letter, onDone }: JobButtonsProps) {
   const confirmAction = useConfirm()
   const mayAct = useMay('operator')
-  const button = (verb: string, action: Omit<Action, 'verb'>) => (
+  const button = (verb: string, title: string, change: Change) => (
     <Button
-      {...(action.isDestructive && { kind: 'danger' })}
+      kind={verb === 'Drop' ? 'danger' : 'plain'}
       aria-label={`${verb} ${name}`}
-      onClick={() => confirmAction({ ...action, verb, run: () => action.run().finally(onDone) })}
+      onClick={() => confirmAction({ title, verb, change, onDone })}
     >
       {verb}
     </Button>
   )
   if (!mayAct) return undefined
-  const queue = queueName({ topic: request.topic, channel })
-  if (state === 'deferred') {
-    return button('Run now', {
-      title: `Run ${name} now?`,
-      text: `Its delay ends, and ${queue} delivers it.`,
-      run: () => promoteMessage({ ...request, channel }),
-    })
-  }
+  if (state === 'deferred')
+    return button('Run now', `Run ${name} now?`, promoteMessage({ ...request, channel }))
   if (state !== 'dead' || letter === undefined) return undefined
   const target = { topic: request.topic, channel, letters: [{ node: letter.node, id: letter.id }] }
   return (
     <>
-      {button('Retry', {
-        title: `Retry ${name}?`,
-        text: `It goes back to ${queue}, and its attempts start again.`,
-        run: () => settleDead({ action: 'return', ...target }),
-      })}
-      {button('Drop', {
-        title: `Drop ${name}?`,
-        text: "It is discarded with its data. This can't be undone.",
-        isDestructive: true,
-        run: () => settleDead({ action: 'drop', ...target }),
-      })}
+      {button('Retry', `Retry ${name}?`, settleDead({ action: 'return', ...target }))}
+      {button('Drop', `Drop ${name}?`, settleDead({ action: 'drop', ...target }))}
     </>
   )
 }
@@ -82,9 +72,8 @@ export function JobActions({ topic, channel, job, isById = false }: JobActionsPr
   if (state === 'finished' && job.finished !== undefined) {
     const action = {
       title: `Run ${name} again?`,
-      text: 'It is added with the same data and options, without a delay. The record of this run stays.',
       verb: 'Run again',
-      run: () => rerunJob({ topic, channel, id, node }),
+      change: rerunJob({ topic, channel, id, node }),
     }
     return (
       <Button aria-label={`Run again ${name}`} onClick={() => confirmAction(action)}>
@@ -92,9 +81,21 @@ export function JobActions({ topic, channel, job, isById = false }: JobActionsPr
       </Button>
     )
   }
+  if (state === 'in_flight') {
+    // The message id names this run, and not a replacement that waits for it.
+    const change = cancelMessage({ topic, id, node, running: true })
+    const action = { title: `Stop ${name}?`, verb: 'Stop job', dismiss: 'Let it run', change }
+    return (
+      <Button kind="danger" aria-label={`Stop ${name}`} onClick={() => confirmAction(action)}>
+        Stop
+      </Button>
+    )
+  }
   return (
     <>
-      <JobButtons {...{ request, channel, state, name }} letter={job} />
+      {waitsForChildren(job) ? undefined : (
+        <JobButtons {...{ request, channel, state, name }} letter={job} />
+      )}
       {state === 'waiting' || state === 'deferred' ? (
         <CancelButton request={request} name={name} noun="job" />
       ) : undefined}

@@ -49,6 +49,7 @@ const ERROR = textColumn(
   'Error',
   (job) => job.error ?? failureText(job),
   styles['stretched'],
+  styles['wrapped'],
   styles['bad'],
 )
 const WORKER = textColumn('Worker', ({ client }) => client)
@@ -67,6 +68,7 @@ const ATTEMPTS: JobColumn = {
 }
 
 const COLUMNS: Readonly<Record<JobSelection['state'], readonly JobColumn[]>> = {
+  all: [STATE, ADDED, ATTEMPTS, ERROR],
   pending: [STATE, ADDED, ATTEMPTS, ERROR],
   waiting: [ADDED, ATTEMPTS, ERROR],
   deferred: [timeColumn('Due', 'due'), ATTEMPTS, ERROR],
@@ -105,7 +107,7 @@ export function jobColumns(
   const filled = [NAME, DATA, ...COLUMNS[state]].filter(({ cell }) =>
     jobs.some((job) => cell(job) !== undefined),
   )
-  return [link, ...filled, ...(mayAct && state !== 'in_flight' ? [actions] : [])]
+  return [link, ...filled, ...(mayAct ? [actions] : [])]
 }
 
 /** The message id is needed too, since many jobs may have had an id, and a topic may not track ids at all. */

@@ -7,11 +7,12 @@ import { formatBytes, formatDate } from '@tsq/ui/format'
 import type { JobDetail } from '../../../../src/queue-api.ts'
 import { durationText, failureText, optionsOf, relativeTime, zoneOf } from '../../lib/jobs.ts'
 import { readBody, showBody } from '../../lib/messages/body.ts'
-import { channelPath, nodePath } from '../../lib/routes.ts'
+import { channelPath, jobPath, nodePath } from '../../lib/routes.ts'
 import { useMay } from '../../state/session.tsx'
-import { Replace } from '../messages/find-message.tsx'
 import { Link } from '../ui.tsx'
+import { JobChildren } from './job-children.tsx'
 import styles from './jobs.module.css'
+import { ReplaceForm } from './replace-form.tsx'
 
 type Fact = readonly [label: string, value: ReactNode]
 
@@ -25,12 +26,15 @@ interface JobDetailsProps {
 export function JobDetails({ topic, channel, job, nowMs }: JobDetailsProps) {
   const { state, content, publish_id: publishId } = job
   const options = optionsOf(content?.headers)
+  const parent = job.parent && (
+    <Link to={jobPath({ topic, channel, id: job.parent })}>{job.parent}</Link>
+  )
   const mayReplace = useMay('operator') && (state === 'waiting' || state === 'deferred')
   return (
     <div className={styles['detail']}>
       <div>
         <Panel title="Details">
-          <Facts facts={factsOf(job, nowMs)} />
+          <Facts facts={[['Parent', parent], ...factsOf(job, nowMs)]} />
         </Panel>
         {content === undefined ? undefined : (
           <Panel
@@ -48,10 +52,14 @@ export function JobDetails({ topic, channel, job, nowMs }: JobDetailsProps) {
       <div>
         <Reports job={job} />
         <Failure job={job} />
+        {job.children === undefined ? undefined : <JobChildren {...{ topic, channel, job }} />}
         <Data content={content} />
-        {mayReplace && publishId !== undefined ? (
+        {mayReplace && publishId !== undefined && (job.children ?? job.parent) === undefined ? (
           <Panel title="Replace the job">
-            <Replace topic={topic} id={publishId} />
+            <ReplaceForm
+              {...{ topic, publishId, job }}
+              dueMs={state === 'deferred' ? job.due : undefined}
+            />
           </Panel>
         ) : undefined}
       </div>

@@ -1,22 +1,24 @@
 // The jobs of one selection, a page at a time.
 
-import { useQuery } from '@tanstack/react-query'
-import { useState } from 'react'
+import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { Button, Notice, Row } from '@tsq/ui'
 import { formatDate, plural } from '@tsq/ui/format'
 
 import type { CurrentCounts, JobPage, ListedJob } from '../../../../src/queue-api.ts'
 import { type JobSelection, jobsQuery } from '../../api/queries.ts'
-import { STATE_LABELS } from '../../lib/jobs.ts'
+import { countText, isFilter, STATE_LABELS } from '../../lib/jobs.ts'
 import { channelPath } from '../../lib/routes.ts'
 import { useMay } from '../../state/session.tsx'
+import { useRemembered } from '../../state/use-remembered.ts'
+import { Pager, usePaging } from '../tables/pager.tsx'
 import { Table } from '../tables/table.tsx'
 import { Link, QueryResult, Warnings } from '../ui.tsx'
 import { DeadJobActions } from './dead-job-actions.tsx'
 import { jobColumns } from './job-columns.tsx'
 import styles from './jobs.module.css'
 
-const NONE: ReadonlySet<string> = new Set()
+/** The most that one request may name. */
+const MAX_TICKED = 100
 
 interface JobListProps {
   readonly selection: JobSelection
@@ -24,102 +26,111 @@ interface JobListProps {
 }
 
 export function JobList({ selection, counts }: JobListProps) {
-  /** The `after` of each page up to the current one, without the first. */
-  const [cursors, setCursors] = useState<readonly string[]>([])
-  const query = useQuery(jobsQuery(selection, cursors.at(-1)))
+  const paging = usePaging(['jobs', selection])
+  const isUnrecorded =
+    selection.state === 'finished' && counts?.complete && counts.finished === null
+  const query = useQuery({
+    ...jobsQuery(selection, paging.after),
+    placeholderData: keepPreviousData,
+    enabled: !isUnrecorded,
+  })
   const since = selection.state === 'finished' ? counts?.records_since : undefined
-  const next = query.data?.next
+  if (isUnrecorded) return <NoRecords {...selection} />
   return (
-    <>
-      <QueryResult query={query}>
-        {(page) => (
-          <>
-            <Warnings message={page.message} />
-            {page.messages.length === 0 ? (
-              <NoJobs {...{ selection, counts, page }} isFirst={cursors.length === 0} />
-            ) : (
-              <JobTable selection={selection} page={page} number={cursors.length + 1} />
-            )}
-          </>
-        )}
-      </QueryResult>
+    <div className={styles['list']}>
       <Row>
-        {cursors.length === 0 && next === undefined ? undefined : (
-          <>
-            <Button
-              disabled={cursors.length === 0}
-              onClick={() => setCursors(cursors.slice(0, -1))}
-            >
-              Previous page
-            </Button>
-            <Button disabled={next === undefined} onClick={() => setCursors([...cursors, next!])}>
-              Next page
-            </Button>
-          </>
-        )}
+        <Pager paging={paging} next={query.data?.next} isBusy={query.isPlaceholderData} />
         <Button onClick={() => void query.refetch({ cancelRefetch: false })}>Refresh list</Button>
         {since ? (
           <p className={styles['soft']}>The records go back to {formatDate(since)}.</p>
         ) : undefined}
       </Row>
-    </>
+      <QueryResult query={query}>
+        {(page) => (
+          <>
+            <Warnings message={page.message} />
+            {page.messages.length === 0 ? (
+              <NoJobs selection={selection} page={page} isFirst={paging.number === 1} />
+            ) : (
+              <JobTable
+                {...{ selection, counts, page }}
+                number={query.isPlaceholderData ? undefined : paging.number}
+              />
+            )}
+          </>
+        )}
+      </QueryResult>
+    </div>
   )
 }
 
-function NoJobs({
-  selection: { topic, channel, state, name, where },
-  counts,
-  page,
-  isFirst,
-}: JobListProps & { readonly page: JobPage; readonly isFirst: boolean }) {
-  if (!page.complete)
-    return <Notice tone="warn">The search was incomplete, so there may be such jobs.</Notice>
-  if (state === 'finished' && counts?.finished === null) {
-    return (
-      <Notice>
-        Finished jobs are not recorded. To keep them, give the queue the option{' '}
-        <code>keepFinished</code>, or change its{' '}
-        <Link to={`${channelPath(topic, channel)}?view=settings`}>settings</Link>.
-      </Notice>
-    )
-  }
-  const kind = state === 'pending' ? state : STATE_LABELS[state].toLowerCase()
+function NoRecords({ topic, channel }: JobSelection) {
   return (
     <Notice>
-      No {isFirst ? '' : 'more '}
-      {kind} jobs{name === '' && where === '' ? '' : ' match the filter'}.
+      Finished jobs are not recorded. To keep them, give the queue the option{' '}
+      <code>keepFinished</code>, or change its{' '}
+      <Link to={`${channelPath(topic, channel)}?view=settings`}>settings</Link>.
     </Notice>
   )
 }
 
-function keyOf({ node, id, timestamp_ns: time }: ListedJob): string {
-  return `${node} ${id} ${time}`
-}
-
-interface JobTableProps {
+interface NoJobsProps {
   readonly selection: JobSelection
   readonly page: JobPage
-  readonly number: number
+  readonly isFirst: boolean
 }
 
-function JobTable({ selection, page: { messages: jobs, complete }, number }: JobTableProps) {
-  const [selected, setSelected] = useState(NONE)
+function NoJobs({ selection: { state, search, error }, page, isFirst }: NoJobsProps) {
+  if (!page.complete)
+    return <Notice tone="warn">The search was incomplete, so there may be such jobs.</Notice>
+  const kind = { all: '', pending: 'pending', ...STATE_LABELS }[state].toLowerCase()
+  const words = ['No', !isFirst && 'more', kind, 'jobs', search + error !== '' && 'match']
+  return <Notice>{words.filter(Boolean).join(' ')}.</Notice>
+}
+
+interface JobTableProps extends JobListProps {
+  readonly page: JobPage
+  /** Undefined while the next page is loaded. */
+  readonly number: number | undefined
+}
+
+function JobTable({
+  selection,
+  counts,
+  page: { messages: jobs, complete },
+  number,
+}: JobTableProps) {
+  const { topic, channel, state } = selection
+  const [ticked, setTicked] = useRemembered<readonly string[]>(['ticked', selection], [])
   const mayAct = useMay('operator')
-  const maySelect = mayAct && selection.state === 'dead'
-  const order = selection.state === 'finished' ? ', newest first' : ', oldest first'
+  const maySelect = mayAct && state === 'dead'
+  const order = state === 'finished' ? ', newest first' : ', oldest first'
+  const onPage = new Set(jobs.map(keyOf))
+  const tick = (keys: ReadonlySet<string>): void =>
+    setTicked([...new Set([...ticked.filter((key) => !onPage.has(key)), ...keys])])
   return (
-    <div className={styles['list']}>
+    <>
       {complete ? undefined : <Notice tone="warn">This page is incomplete.</Notice>}
       <Row isSpread>
         <p role="status" className={styles['soft']}>
-          Page {number}: {plural(jobs.length, 'job')}
-          {jobs.length > 1 ? order : ''}.
+          {number === undefined
+            ? 'Loading…'
+            : `Page ${number}: ${plural(jobs.length, 'job')}${jobs.length > 1 && state !== 'all' ? order : ''}.`}
         </p>
-        {maySelect ? (
-          <DeadJobActions
-            selection={selection}
-            jobs={jobs.filter((job) => selected.has(keyOf(job)))}
-          />
+        {maySelect && ticked.length === 0 ? <AllDead {...{ selection, counts }} /> : undefined}
+        {maySelect && ticked.length > 0 ? (
+          <Row>
+            {ticked.length > MAX_TICKED ? `Select at most ${MAX_TICKED}.` : undefined}
+            <Button kind="quiet" onClick={() => setTicked([])}>
+              Clear selection
+            </Button>
+            <DeadJobActions
+              request={{ topic, channel, letters: ticked.map(letterOf) }}
+              label={`${ticked.length} selected`}
+              isDisabled={ticked.length > MAX_TICKED}
+              onDone={() => setTicked([])}
+            />
+          </Row>
         ) : undefined}
       </Row>
       <Table
@@ -128,8 +139,28 @@ function JobTable({ selection, page: { messages: jobs, complete }, number }: Job
         rows={jobs}
         keyOf={keyOf}
         nameOf={(job) => job.publish_id ?? job.id}
-        selection={maySelect ? { selected, onChange: setSelected } : undefined}
+        selection={maySelect ? { selected: new Set(ticked), onChange: tick } : undefined}
+        isStackable
       />
-    </div>
+    </>
   )
+}
+
+/** A group has its own buttons, and nsqd cannot select dead jobs by a text. */
+function AllDead({ selection: { topic, channel, search, error }, counts }: JobListProps) {
+  if (error !== '' || (search !== '' && !isFilter(search))) return undefined
+  return search === '' ? (
+    <DeadJobActions request={{ topic, channel }} label={`all ${countText(counts, 'dead')}`} />
+  ) : (
+    <DeadJobActions request={{ topic, channel, where: search }} label="all matching" />
+  )
+}
+
+function keyOf({ node, id, timestamp_ns: time }: ListedJob): string {
+  return `${node} ${id} ${time}`
+}
+
+function letterOf(key: string): { node: string; id: string } {
+  const [node, id] = key.split(' ')
+  return { node: node!, id: id! }
 }

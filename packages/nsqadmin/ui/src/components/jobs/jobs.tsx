@@ -1,17 +1,20 @@
-// Support work on a channel: its jobs by state and content, or one by its id.
+// Support work on a channel: its jobs by state, and a search in all of them.
 
 import { useQuery } from '@tanstack/react-query'
-import { type FormEvent, useState } from 'react'
-import { Button, classes, Field, Notice, TextInput } from '@tsq/ui'
+import { useState } from 'react'
+import { classes, Notice } from '@tsq/ui'
 
-import type { CurrentCounts } from '../../../../src/queue-api.ts'
-import { countsQuery, type JobSelection } from '../../api/queries.ts'
-import { countText, JOB_STATES, STATE_LABELS } from '../../lib/jobs.ts'
+import type { CurrentCounts, JobAddress } from '../../../../src/queue-api.ts'
+import { countsQuery, jobQuery, type JobSelection } from '../../api/queries.ts'
+import { countText, isFilter, JOB_STATES, searchIn, STATE_LABELS } from '../../lib/jobs.ts'
 import { jobPath, jobsPath } from '../../lib/routes.ts'
 import { navigate, useParams } from '../../state/location.ts'
+import { SearchBox } from '../tables/search-box.tsx'
 import { errorText, Link, Loading } from '../ui.tsx'
+import { DeadGroups } from './dead-groups.tsx'
 import { JobList } from './job-list.tsx'
 import styles from './jobs.module.css'
+import { StateLabel } from './labels.tsx'
 
 interface JobsProps {
   readonly topic: string
@@ -42,79 +45,57 @@ function CountedJobs({
   // This is chosen once, so that the list does not switch tabs while the user reads it.
   const [firstWithJobs] = useState(() => JOB_STATES.find((one) => counts?.[one]) ?? 'waiting')
   const named = params.get('view') === 'dead' ? 'dead' : params.get('state')
+  const search = searchIn(params)
   // The list of all pending messages is a plain channel's first tab.
-  const state = JOB_STATES.find((one) => one === named) ?? (isQueue ? firstWithJobs : 'pending')
-  const filter = { name: params.get('name') ?? '', where: params.get('where') ?? '' }
-  const selection: JobSelection = { topic, channel, state, ...filter }
+  const first = search === '' ? (isQueue ? firstWithJobs : 'pending') : 'all'
+  const state = named === 'pending' ? named : (JOB_STATES.find((one) => one === named) ?? first)
+  const error = state === 'dead' ? (params.get('error') ?? '') : ''
+  const selection: JobSelection = { topic, channel, state, search, error }
   const tab = (to: JobSelection['state']) => ({
-    to: jobsPath(selection, { state: to, ...filter }),
+    to: jobsPath(selection, { state: to, q: search }),
     className: styles['state'],
     isCurrent: to === state,
   })
   return (
     <>
+      <SearchBox
+        label="Job id, value or filter"
+        placeholder="receipt-17, ann@example.com or json:/customer/id=c7"
+        current={search}
+        onSearch={(q) => navigate(jobsPath(selection, { q }))}
+      />
       <nav aria-label="States of the jobs" className={styles['states']}>
+        {search === '' ? undefined : <Link {...tab('all')}>All states</Link>}
         {isQueue ? undefined : <Link {...tab('pending')}>All pending</Link>}
         {JOB_STATES.map((one) => (
           <Link key={one} {...tab(one)}>
             {STATE_LABELS[one]}{' '}
             <strong className={classes(one === 'dead' && Boolean(counts?.dead) && styles['bad'])}>
-              {countText(counts, one)}
+              {search === '' ? countText(counts, one) : ''}
             </strong>
           </Link>
         ))}
       </nav>
-      <div className={styles['search']}>
-        <FindById topic={topic} channel={channel} />
-        <Filter key={JSON.stringify(filter)} selection={selection} />
-      </div>
-      {/* Another selection starts at its first page. */}
+      {state === 'all' && !isFilter(search) ? (
+        <JobWithId {...{ topic, channel }} id={search} />
+      ) : undefined}
+      {state === 'dead' && search === '' ? (
+        <DeadGroups {...{ topic, channel }} current={error} />
+      ) : undefined}
+      {/* Another selection must not show the jobs of the last while it loads. */}
       <JobList key={JSON.stringify(selection)} selection={selection} counts={counts} />
     </>
   )
 }
 
-function FindById({ topic, channel }: Pick<JobsProps, 'topic' | 'channel'>) {
-  const [id, setId] = useState('')
-  const submit = (event: FormEvent): void => {
-    event.preventDefault()
-    navigate(jobPath({ topic, channel, id: id.trim() }))
-  }
+/** A lookup by id is quick however long the queue is, and also knows a job that has left no record. */
+function JobWithId(address: JobAddress) {
+  const job = useQuery(jobQuery(address)).data?.job
+  if (!job) return undefined
   return (
-    <form onSubmit={submit}>
-      <Field label="Job id">
-        <TextInput isMono data-search required pattern=".*\S.*" value={id} onText={setId} />
-      </Field>
-      <Button type="submit">Find</Button>
-    </form>
-  )
-}
-
-function Filter({ selection }: { readonly selection: JobSelection }) {
-  const [, change] = useParams()
-  const [name, setName] = useState(selection.name)
-  const [where, setWhere] = useState(selection.where)
-  const submit = (event: FormEvent): void => {
-    event.preventDefault()
-    change({ state: selection.state, name: name.trim(), where: where.trim() })
-  }
-  return (
-    <form onSubmit={submit}>
-      <Field label="Job name">
-        <TextInput isMono value={name} onText={setName} />
-      </Field>
-      <Field label="Value in the data">
-        <TextInput
-          isMono
-          size={30}
-          value={where}
-          placeholder="json:/customer/id=c7"
-          pattern=" *(json:.*)?"
-          title="Name the field too: json:/customer/id=c7 finds the jobs whose data.customer.id is c7."
-          onText={setWhere}
-        />
-      </Field>
-      <Button type="submit">Filter</Button>
-    </form>
+    <Notice>
+      A job has this id: <Link to={jobPath(address)}>Open {address.id}</Link>{' '}
+      <StateLabel job={job} />
+    </Notice>
   )
 }

@@ -20,15 +20,24 @@ export function StateLabel({ job }: { readonly job: JobFacts }) {
   return <Badge tone={tone}>{stateText(job)}</Badge>
 }
 
+/** The pauses and the hold of a queue or a plain channel. */
+export function StopLabels(stops: Pick<QueueRow, 'paused' | 'topic_paused' | 'held_until'>) {
+  return (
+    <>
+      <PausedLabel isPaused={stops.paused} />
+      {stops.topic_paused ? <Badge tone="warn">topic paused</Badge> : undefined}
+      {stops.held_until === null ? undefined : (
+        <Badge tone="warn">held until {formatDate(stops.held_until)}</Badge>
+      )}
+    </>
+  )
+}
+
 /** Everything that keeps a queue's jobs from running. */
 export function QueueLabels({ queue }: { readonly queue: QueueRow }) {
   return (
     <>
-      <PausedLabel isPaused={queue.paused} />
-      {queue.topic_paused ? <Badge tone="warn">topic paused</Badge> : undefined}
-      {queue.held_until === null ? undefined : (
-        <Badge tone="warn">held until {formatDate(queue.held_until)}</Badge>
-      )}
+      <StopLabels {...queue} />
       {queue.rate_limited_until === null ? undefined : (
         <Badge tone="warn">waits for its rate until {formatDate(queue.rate_limited_until)}</Badge>
       )}

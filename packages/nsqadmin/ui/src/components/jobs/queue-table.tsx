@@ -48,5 +48,14 @@ const COLUMNS: readonly Column<QueueRow>[] = [
 ]
 
 export function QueueTable({ queues }: { readonly queues: readonly QueueRow[] }) {
-  return <Table label="Queues" prefix="queues." columns={COLUMNS} rows={queues} keyOf={queueName} />
+  return (
+    <Table
+      label="Queues"
+      prefix="queues."
+      columns={COLUMNS}
+      rows={queues}
+      keyOf={queueName}
+      isStackable
+    />
+  )
 }

@@ -1,5 +1,6 @@
 import { useEffect, useRef, type ReactNode } from 'react'
 
+import { Absences } from '../cluster/absences.tsx'
 import styles from './page.module.css'
 import { Link } from '../ui.tsx'
 
@@ -47,6 +48,7 @@ export function Page({ title, labels, actions, trail, children }: PageProps) {
         </div>
         {actions === undefined ? undefined : <div className={styles['actions']}>{actions}</div>}
       </div>
+      <Absences />
       {children}
     </div>
   )

@@ -1,13 +1,13 @@
 // The frame of every page: navigation, refresh interval, theme and keyboard shortcuts.
 
-import { useQueryClient } from '@tanstack/react-query'
+import { useMutation } from '@tanstack/react-query'
 import { useEffect, useEffectEvent, useRef, useState, type ReactNode } from 'react'
-import { Badge, Button, Logo, ThemeChoice } from '@tsq/ui'
+import { Badge, Button, Logo, Notice, ThemeChoice } from '@tsq/ui'
 import styles from '@tsq/ui/shell.module.css'
 
 import type { Role } from '../../../../src/api.ts'
 import { logOut } from '../../api/actions.ts'
-import { sessionQuery } from '../../api/queries.ts'
+import { doubtLogin } from '../../api/client.ts'
 import { parseRefresh, REFRESH_CHOICES } from '../../lib/refresh.ts'
 import { maySee } from '../../lib/roles.ts'
 import type { Route } from '../../lib/routes.ts'
@@ -16,8 +16,10 @@ import { navigate, useRoute } from '../../state/location.ts'
 import { useRefresh } from '../../state/refresh.tsx'
 import { useSession } from '../../state/session.tsx'
 import { useQueue } from '../../state/use-queue.ts'
+import { Dialog, DialogButtons } from './dialog.tsx'
 import { Help } from './help.tsx'
-import { Link } from '../ui.tsx'
+import { useFocusKeeper } from './use-focus-keeper.ts'
+import { errorText, Link } from '../ui.tsx'
 
 interface PageLink {
   readonly to: string
@@ -46,6 +48,7 @@ export function Shell({ children }: { readonly children: ReactNode }) {
   const { queue } = useQueue('channel' in route ? route : undefined)
   const page = queue === undefined ? route.page : 'queues'
   const shown = PAGES.filter(({ role = 'viewer' }) => maySee(session, role))
+  useFocusKeeper()
   useKeys(() => setIsHelpOpen(true))
   return (
     <>
@@ -111,23 +114,25 @@ function RefreshChoice() {
 
 function User() {
   const { user, role, mode } = useSession()
-  const queries = useQueryClient()
+  const leaving = useMutation({ mutationFn: logOut, onSuccess: doubtLogin })
   if (user === '') return undefined
-  const leave = async (): Promise<void> => {
-    await logOut().catch(() => undefined)
-    await queries.invalidateQueries(sessionQuery)
-    // The next user must not see this user's cached data.
-    queries.removeQueries({ predicate: ({ queryKey: [name] }) => name !== 'session' })
-  }
   return (
     <>
       <span className={styles['user']} title={`Role: ${role}`}>
         {user}
       </span>
       {mode === 'login' ? (
-        <Button kind="quiet" onClick={() => void leave()}>
+        <Button kind="quiet" onClick={() => leaving.mutate()}>
           Log out
         </Button>
+      ) : undefined}
+      {leaving.isError ? (
+        <Dialog title="You are still logged in" onClose={leaving.reset}>
+          <Notice tone="bad">{errorText(leaving.error)}</Notice>
+          <DialogButtons>
+            <Button onClick={leaving.reset}>Close</Button>
+          </DialogButtons>
+        </Dialog>
       ) : undefined}
     </>
   )

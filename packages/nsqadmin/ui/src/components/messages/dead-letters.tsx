@@ -1,23 +1,24 @@
 // Lists, filters, returns and drops a channel's dead letters.
 
-import { keepPreviousData, useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
+import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
 import { Badge, Button, Field, inputClass, Notice, TextInput } from '@tsq/ui'
 import { formatCount, formatDate, plural } from '@tsq/ui/format'
 
 import type { DeadChoice, DeadLetters, PeekedMessage } from '../../../../src/api.ts'
 import { settleDead } from '../../api/actions.ts'
-import { deadQuery, liveQueries } from '../../api/queries.ts'
-import { causeOf, outcomeText, returnCommand } from '../../lib/messages/dead-letters.ts'
+import { deadQuery } from '../../api/queries.ts'
+import { causeOf, returnCommand } from '../../lib/messages/dead-letters.ts'
 import { channelPath } from '../../lib/routes.ts'
 import { useConfirm } from '../../state/confirm.tsx'
 import { useMay } from '../../state/session.tsx'
+import { useChange } from '../../state/use-change.ts'
 import type { Action } from '../actions/action-dialog.tsx'
 import { Command } from '../actions/command.tsx'
 import styles from './dead-letters.module.css'
 import { UnsupportedNodes } from '../cluster/features.tsx'
 import { MessageDetails, MessageList } from './message.tsx'
-import { Outcome } from '../actions/outcome.tsx'
+import { OutcomeView } from '../actions/outcome.tsx'
 import { QueryResult, Link, Warnings } from '../ui.tsx'
 
 /** Returns the given dead letters, or all that match the filter. */
@@ -32,31 +33,29 @@ interface DeadLettersProps {
 }
 
 export function DeadLettersView({ topic, channel }: DeadLettersProps) {
-  const queries = useQueryClient()
   const [choice, setChoice] = useState<DeadChoice>({})
   const letters = useQuery({
     ...deadQuery(topic, channel, choice),
     placeholderData: keepPreviousData,
   })
   const isFiltered = Object.keys(choice).length > 0
-  const settling = useMutation({
-    mutationFn: settleDead,
-    onSettled: () => queries.invalidateQueries(liveQueries('dead')),
-  })
+  const settling = useChange()
   const returnLetters: Return = (some) =>
-    settling.mutate({
-      action: 'return',
-      topic,
-      channel,
-      ...(some === undefined ? choice : { letters: some.map(referenceTo) }),
-    })
+    settling.send(
+      settleDead({
+        action: 'return',
+        topic,
+        channel,
+        ...(some === undefined ? choice : { letters: some.map(referenceTo) }),
+      }),
+    )
   return (
     <>
       <UnsupportedNodes topic={topic} feature="dead" />
       {isFiltered || letters.data?.count ? (
         <Filter choice={choice} onChange={setChoice} />
       ) : undefined}
-      <Outcome of={settling} done={(count) => outcomeText(count, settling.data?.left ?? 0)} />
+      <OutcomeView of={settling} />
       <QueryResult query={letters}>
         {(data) => (
           <DeadLetterList
@@ -126,9 +125,7 @@ function DeadLetterList({ topic, channel, choice, letters, onReturn }: DeadLette
   const confirmAction = useConfirm()
   const drop = (): void =>
     confirmAction(
-      some.length > 0
-        ? dropAction(topic, channel, some)
-        : dropAllAction(topic, channel, choice, count),
+      some.length > 0 ? dropAction(topic, channel, some) : dropAllAction(topic, channel, choice),
     )
   const toggleSelected = (key: string): void => {
     const next = new Set(selected)
@@ -216,21 +213,18 @@ function referenceTo({ node, id }: PeekedMessage): { node: string; id: string } 
 function dropAction(topic: string, channel: string, letters: readonly PeekedMessage[]): Action {
   return {
     title: `Drop ${plural(letters.length, 'dead letter')} of ${topic}/${channel}?`,
-    text: `${plural(letters.length, 'message')} that ${channel} never finished will be discarded. This can't be undone.`,
     verb: 'Drop',
-    isDestructive: true,
-    run: () => settleDead({ action: 'drop', topic, channel, letters: letters.map(referenceTo) }),
+    change: settleDead({ action: 'drop', topic, channel, letters: letters.map(referenceTo) }),
   }
 }
 
-function dropAllAction(topic: string, channel: string, choice: DeadChoice, count: number): Action {
+function dropAllAction(topic: string, channel: string, choice: DeadChoice): Action {
   const which = Object.keys(choice).length > 0 ? 'all matching' : 'all'
   return {
     title: `Drop ${which} dead letters of ${topic}/${channel}?`,
-    text: `${plural(count, 'message')} that ${channel} never finished will be discarded. This can't be undone.`,
     verb: 'Drop all',
     typed: channel,
-    run: () => settleDead({ action: 'drop', topic, channel, ...choice }),
+    change: settleDead({ action: 'drop', topic, channel, ...choice }),
   }
 }
 

@@ -1,16 +1,16 @@
 import { useMutation } from '@tanstack/react-query'
 import { type FormEvent, useState } from 'react'
-import { Button, Field, monoInputClass, Notice, Panel, Row, TextInput } from '@tsq/ui'
+import { Button, Field, Notice, Panel, Row, TextInput } from '@tsq/ui'
 import { formatDate } from '@tsq/ui/format'
 
 import type { CancelRequest, FoundMessage } from '../../../../src/api.ts'
-import { findMessage, replaceMessage } from '../../api/actions.ts'
-import { useConfirm } from '../../state/confirm.tsx'
+import { findMessage } from '../../api/actions.ts'
 import { useMay } from '../../state/session.tsx'
 import { useFeatures } from '../cluster/features.tsx'
 import { type Column, Table } from '../tables/table.tsx'
 import { errorText, Warnings } from '../ui.tsx'
 import { JobButtons } from '../jobs/job-buttons.tsx'
+import { ReplaceForm } from '../jobs/replace-form.tsx'
 import { MessageContent } from './message.tsx'
 import styles from './messages.module.css'
 import { CancelButton } from './peek.tsx'
@@ -52,6 +52,11 @@ function isWaiting({ stored, channels }: FoundMessage): boolean {
     : channels.some(({ state }) => state === 'waiting' || state === 'deferred')
 }
 
+function dueOf({ channels }: FoundMessage): number | undefined {
+  const due = channels.find(({ state }) => state === 'deferred')?.due
+  return due === undefined ? undefined : Date.parse(due)
+}
+
 export function FindMessage({ topic }: { readonly topic: string }) {
   const [id, setId] = useState('')
   const hasJobs = useFeatures(topic).has('manage_jobs')
@@ -83,68 +88,20 @@ export function FindMessage({ topic }: { readonly topic: string }) {
             <Row>
               <CancelButton request={data.request} onDone={refresh} />
             </Row>
-            {'publish_id' in data.request ? (
-              <Replace topic={topic} id={data.request.publish_id} onDone={refresh} />
+            {'publish_id' in data.request && data.found.id !== undefined ? (
+              <ReplaceForm
+                key={data.request.publish_id}
+                topic={topic}
+                publishId={data.request.publish_id}
+                job={{ id: data.found.id, content: data.found.content }}
+                dueMs={dueOf(data.found)}
+                onDone={refresh}
+              />
             ) : undefined}
           </>
         ) : undefined}
       </form>
     </Panel>
-  )
-}
-
-export function Replace({
-  topic,
-  id,
-  onDone,
-}: {
-  readonly topic: string
-  readonly id: string
-  readonly onDone?: () => void
-}) {
-  const confirmAction = useConfirm()
-  const [body, setBody] = useState('')
-  const [key, setKey] = useState('')
-  const [delay, setDelay] = useState('')
-  const delayMs = Math.round(Number(delay) * 1000)
-  const confirm = (): void =>
-    confirmAction({
-      title: `Replace message ${id}?`,
-      text: "Its body, headers, key and due time are discarded. This can't be undone.",
-      verb: 'Replace message',
-      isDestructive: true,
-      run: () =>
-        replaceMessage({
-          topic,
-          publish_id: id,
-          body,
-          defer_ms: delayMs,
-          ...(key !== '' && { key }),
-        }).finally(onDone),
-    })
-  return (
-    <>
-      <Field label="New body">
-        <textarea
-          className={monoInputClass}
-          rows={3}
-          value={body}
-          onChange={(event) => setBody(event.target.value)}
-          spellCheck={false}
-        />
-      </Field>
-      <div className={styles['tools']}>
-        <Field label="Its ordering key">
-          <TextInput isMono value={key} onText={setKey} />
-        </Field>
-        <Field label="New delay in seconds">
-          <TextInput value={delay} onText={setDelay} placeholder="0" />
-        </Field>
-        <Button disabled={body.trim() === '' || !(delayMs >= 0)} onClick={confirm}>
-          Replace
-        </Button>
-      </div>
-    </>
   )
 }
 

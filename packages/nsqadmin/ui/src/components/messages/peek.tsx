@@ -161,17 +161,15 @@ export function CancelButton({
   readonly noun?: 'message' | 'job'
   readonly onDone?: () => void
 }) {
-  const { topic } = request
   const id = name ?? ('id' in request ? request.id : request.publish_id)
   const confirmAction = useConfirm()
   const confirm = (): void =>
     confirmAction({
       title: `Cancel ${noun} ${id}?`,
-      text: `It is removed from every channel of ${topic} that has not delivered it. This can't be undone.`,
       verb: `Cancel ${noun}`,
       dismiss: 'Keep it',
-      isDestructive: true,
-      run: () => cancelMessage(request).finally(onDone),
+      change: cancelMessage(request),
+      onDone,
     })
   return (
     <Button kind="danger" aria-label={`Cancel ${id}`} onClick={confirm}>

@@ -1,14 +1,13 @@
-import { useMutation, useQueryClient } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
-import { Button, Field, inputClass, monoInputClass, Notice, Panel, Row, TextInput } from '@tsq/ui'
+import { Button, Field, inputClass, monoInputClass, Panel, TextInput } from '@tsq/ui'
 import { formatBytes, formatDuration } from '@tsq/ui/format'
 import { indentJson } from '@tsq/daemon/json'
 
 import { publish } from '../../api/actions.ts'
-import { liveQueries } from '../../api/queries.ts'
 import { parseHeaderLines } from '../../lib/messages/header-lines.ts'
+import { useChange } from '../../state/use-change.ts'
+import { OutcomeView } from '../actions/outcome.tsx'
 import styles from './messages.module.css'
-import { errorText } from '../ui.tsx'
 
 interface PublishFormProps {
   readonly topic: string
@@ -16,7 +15,6 @@ interface PublishFormProps {
 }
 
 export function PublishForm({ topic, nodes }: PublishFormProps) {
-  const queries = useQueryClient()
   const [body, setBody] = useState('')
   const [key, setKey] = useState('')
   const [headerLines, setHeaderLines] = useState('')
@@ -26,8 +24,10 @@ export function PublishForm({ topic, nodes }: PublishFormProps) {
   const delayMs = Math.round(Number(delay) * 1000)
   const headers = parseHeaderLines(headerLines)
   const isMalformed = typeof headers === 'string'
-  const sending = useMutation({
-    mutationFn: () =>
+  const sending = useChange(() => setSent((count) => count + 1))
+  const submit = (event: FormEvent): void => {
+    event.preventDefault()
+    sending.send(
       publish({
         topic,
         body,
@@ -36,14 +36,7 @@ export function PublishForm({ topic, nodes }: PublishFormProps) {
         ...(node !== '' && { node }),
         ...(delayMs > 0 && { defer_ms: delayMs }),
       }),
-    onSuccess: ({ results }) => {
-      if (results.some(({ ok }) => ok)) setSent((count) => count + 1)
-      void queries.invalidateQueries(liveQueries())
-    },
-  })
-  const submit = (event: FormEvent): void => {
-    event.preventDefault()
-    sending.mutate()
+    )
   }
   const bytes = new TextEncoder().encode(body).length
   const pretty = indentJson(body)
@@ -108,24 +101,8 @@ export function PublishForm({ topic, nodes }: PublishFormProps) {
           )}
         </div>
       </form>
-      <div role="status">
-        <Row>
-          {sending.error === null ? undefined : (
-            <Notice tone="bad">{errorText(sending.error)}</Notice>
-          )}
-          {sending.data?.results.map((result) => (
-            <Notice key={result.node} tone={result.ok ? 'good' : 'bad'}>
-              {result.ok ? `Published to ${result.node}` : `${result.node}: ${result.error}`}
-              {sent > 1 && result.ok ? ` (${sent} so far)` : ''}
-            </Notice>
-          ))}
-          {sending.data?.warnings?.map((warning) => (
-            <Notice key={warning} tone="warn">
-              {warning}
-            </Notice>
-          ))}
-        </Row>
-      </div>
+      <OutcomeView of={sending} />
+      {sent > 1 ? <p>{sent} so far.</p> : undefined}
     </Panel>
   )
 }

@@ -1,38 +1,37 @@
 // Forms that seek a channel, or create one at an earlier position.
 
-import { useMutation, useQueryClient } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Button, Field, Notice, Panel, Row, TextInput } from '@tsq/ui'
 import { plural } from '@tsq/ui/format'
 
 import type { SeekRequest } from '../../../../src/api.ts'
 import { createQueue, seek } from '../../api/actions.ts'
-import { liveQueries } from '../../api/queries.ts'
 import { channelPath } from '../../lib/routes.ts'
 import { commandLine } from '../../lib/settings.ts'
+import { useChange } from '../../state/use-change.ts'
 import { Command } from '../actions/command.tsx'
 import { UnsupportedNodes } from '../cluster/features.tsx'
-import { Outcome } from '../actions/outcome.tsx'
+import { OutcomeView } from '../actions/outcome.tsx'
 import { type PositionPreview, PositionForm } from './position-form.tsx'
 import { Link } from '../ui.tsx'
 
 interface ReplayProps {
   readonly topic: string
   readonly channel: string
+  /** For a channel that is a job queue. */
+  readonly queueName?: string | undefined
 }
 
-export function Replay({ topic, channel }: ReplayProps) {
-  const queries = useQueryClient()
-  const seeking = useMutation({
-    mutationFn: seek,
-    onSettled: () => queries.invalidateQueries(liveQueries()),
-  })
+export function Replay({ topic, channel, queueName }: ReplayProps) {
+  const seeking = useChange()
   return (
-    <Panel title={`Replay to ${channel}`}>
+    <Panel title={`Replay to ${queueName ?? channel}`}>
       <UnsupportedNodes topic={topic} feature="replay" />
       <p>
-        The channel receives every message from this position on again. Other channels are not
-        affected. The topic's <code>retain_for</code> sets how much history there is.
+        {queueName === undefined
+          ? 'The channel receives every message from this position on again. Other channels are not affected.'
+          : 'The queue runs every job from this position on again.'}{' '}
+        The topic's <code>retain_for</code> sets how much history there is.
       </p>
       <PositionForm queue={{ topic, channel }}>
         {(found) =>
@@ -46,17 +45,15 @@ export function Replay({ topic, channel }: ReplayProps) {
             <ReplayButton
               topic={topic}
               channel={channel}
+              queueName={queueName}
               found={found}
               isBusy={seeking.isPending}
-              onSeek={seeking.mutate}
+              onSeek={(request) => seeking.send(seek(request))}
             />
           )
         }
       </PositionForm>
-      <Outcome
-        of={seeking}
-        done={(messages) => `Done. ${plural(messages, 'message')} queued for ${channel}.`}
-      />
+      <OutcomeView of={seeking} />
     </Panel>
   )
 }
@@ -74,10 +71,11 @@ function flagsOf(position: string, keepsUnread: boolean): string[] {
 }
 
 /** Keeps unread messages unless the user chooses to skip them, even if the count shown is out of date. */
-function ReplayButton({ topic, channel, found, isBusy, onSeek }: ReplayButtonProps) {
+function ReplayButton({ topic, channel, queueName, found, isBusy, onSeek }: ReplayButtonProps) {
   const [skipsAt, setSkipsAt] = useState<string>()
   const { position, messages, skipped } = found
   const keepsUnread = position !== 'beginning' && !(skipped > 0 && skipsAt === position)
+  const noun = queueName === undefined ? 'message' : 'job'
   const flags = flagsOf(position, keepsUnread)
   return (
     <>
@@ -89,7 +87,7 @@ function ReplayButton({ topic, channel, found, isBusy, onSeek }: ReplayButtonPro
               checked={!keepsUnread}
               onChange={() => setSkipsAt(keepsUnread ? position : undefined)}
             />{' '}
-            Skip {plural(skipped, 'older unread message')}
+            Skip {plural(skipped, `older unread ${noun}`)}
           </label>
         </p>
       )}
@@ -100,7 +98,7 @@ function ReplayButton({ topic, channel, found, isBusy, onSeek }: ReplayButtonPro
           disabled={isBusy}
           onClick={() => onSeek({ topic, channel, to: position, keep_unread: keepsUnread })}
         >
-          Replay {plural(messages, 'message')}
+          Replay {plural(messages, noun)}
         </Button>
         <Command
           lines={[commandLine(['tsq', 'channel', 'seek', topic, channel, position, ...flags])]}
@@ -124,13 +122,9 @@ interface NewChannelProps {
 }
 
 export function NewChannel({ topic }: NewChannelProps) {
-  const queries = useQueryClient()
   const [name, setName] = useState('')
-  const creating = useMutation({
-    mutationFn: ({ channel, from }: { readonly channel: string; readonly from: string }) =>
-      createQueue({ topic, channel }, from),
-    onSettled: () => queries.invalidateQueries(liveQueries()),
-  })
+  const [created, setCreated] = useState('')
+  const creating = useChange()
   const channel = name.trim()
   return (
     <Panel title="New channel from an earlier position">
@@ -146,7 +140,10 @@ export function NewChannel({ topic }: NewChannelProps) {
               <Button
                 kind="primary"
                 disabled={found === undefined || channel === '' || creating.isPending}
-                onClick={() => creating.mutate({ channel, from: found!.position })}
+                onClick={() => {
+                  setCreated(channel)
+                  creating.send(createQueue({ topic, channel }, found!.position))
+                }}
               >
                 {found === undefined
                   ? 'Create channel'
@@ -163,15 +160,10 @@ export function NewChannel({ topic }: NewChannelProps) {
           </>
         )}
       </PositionForm>
-      <Outcome
-        of={creating}
-        done={(messages) => `Created, with ${plural(messages, 'message')} to deliver.`}
-      />
-      {creating.isSuccess ? (
-        <Link to={channelPath(topic, creating.variables.channel)}>
-          Go to {creating.variables.channel}
-        </Link>
-      ) : undefined}
+      <OutcomeView of={creating} />
+      {creating.data === undefined ? undefined : (
+        <Link to={channelPath(topic, created)}>Go to {created}</Link>
+      )}
     </Panel>
   )
 }

@@ -6,12 +6,14 @@ import { formatCount, plural } from '@tsq/ui/format'
 
 import type { TailedMessage } from '../../../../src/api.ts'
 import { apiUrl, refusalOf } from '../../api/client.ts'
+import { asSentence, explain } from '../../lib/explain.ts'
 import { formText } from '../../lib/form-text.ts'
 import { Message, MessageList } from './message.tsx'
 import styles from './messages.module.css'
 
 /** Maximum number of messages shown. */
 const MAX_SHOWN = 100
+const MAX_PROBLEMS = 10
 const RATES = [1, 5, 10, 50]
 /** Interval between renders, so that a burst causes one render rather than one per message. */
 const DRAW_MS = 200
@@ -26,19 +28,20 @@ interface Tailed {
   readonly messages: readonly (TailedMessage & { readonly key: number })[]
   readonly total: number
   readonly skipped: number
-  readonly state: 'connecting' | 'open' | 'ended'
-  /** The latest error from a node. */
-  readonly problem?: string
+  readonly state: 'connecting' | 'open' | 'ended' | 'stopped'
+  /** Why messages of some nodes are missed. */
+  readonly problems: readonly string[]
   /** Why the server refused the tail. */
   readonly refusal?: string
 }
 
-const NOTHING: Tailed = { messages: [], total: 0, skipped: 0, state: 'connecting' }
+const NOTHING: Tailed = { messages: [], total: 0, skipped: 0, problems: [], state: 'connecting' }
 
 /** The messages received since the tail started. A restart mounts a new component. */
-function useTail({ topic, filter, rate }: TailOf): Tailed {
+function useTail({ topic, filter, rate }: TailOf, isStopped: boolean): Tailed {
   const [tailed, setTailed] = useState(NOTHING)
   useEffect(() => {
+    if (isStopped) return
     let received: TailedMessage[] = []
     let skipped = 0
     let total = 0
@@ -53,7 +56,10 @@ function useTail({ topic, filter, rate }: TailOf): Tailed {
     })
     events.addEventListener('problem', (event: MessageEvent) => {
       const { message } = JSON.parse(String(event.data)) as { message: string }
-      setTailed((was) => ({ ...was, problem: message }))
+      setTailed((was) => ({
+        ...was,
+        problems: [...new Set([...was.problems, message])].slice(-MAX_PROBLEMS),
+      }))
     })
     events.addEventListener('open', () => {
       isOpen = true
@@ -82,12 +88,14 @@ function useTail({ topic, filter, rate }: TailOf): Tailed {
       events.close()
       clearInterval(timer)
     }
-  }, [topic, filter, rate])
-  return tailed
+  }, [topic, filter, rate, isStopped])
+  return isStopped ? { ...tailed, state: 'stopped' } : tailed
 }
 
 export function Tail({ topic }: { readonly topic: string }) {
-  const [started, setStarted] = useState<TailOf & { readonly run: number }>()
+  const [started, setStarted] = useState<
+    TailOf & { readonly run: number; readonly isStopped?: true }
+  >()
   const submit = (event: FormEvent<HTMLFormElement>): void => {
     event.preventDefault()
     const form = new FormData(event.currentTarget)
@@ -114,7 +122,10 @@ export function Tail({ topic }: { readonly topic: string }) {
         <Button type="submit" kind="primary">
           {started === undefined ? 'Start' : 'Restart'}
         </Button>
-        <Button disabled={started === undefined} onClick={() => setStarted(undefined)}>
+        <Button
+          disabled={started === undefined || started.isStopped}
+          onClick={() => setStarted({ ...started!, isStopped: true })}
+        >
           Stop
         </Button>
       </form>
@@ -124,7 +135,7 @@ export function Tail({ topic }: { readonly topic: string }) {
           channel misses anything.
         </Notice>
       ) : (
-        <RunningTail key={started.run} of={started} />
+        <RunningTail key={started.run} of={started} isStopped={started.isStopped === true} />
       )}
     </>
   )
@@ -135,8 +146,8 @@ interface Held {
   readonly openKeys: readonly number[]
 }
 
-function RunningTail({ of }: { readonly of: TailOf }) {
-  const tailed = useTail(of)
+function RunningTail({ of, isStopped }: { readonly of: TailOf; readonly isStopped: boolean }) {
+  const tailed = useTail(of, isStopped)
   // While a message is expanded the list stands still, or new messages would push it out.
   const [held, setHeld] = useState<Held>()
   const shown = held?.messages ?? tailed.messages
@@ -152,8 +163,16 @@ function RunningTail({ of }: { readonly of: TailOf }) {
         <TailState tailed={tailed} />
         {held === undefined ? '' : '. The list is paused while a message is expanded.'}
       </p>
-      {tailed.refusal === undefined ? undefined : <Notice tone="bad">{tailed.refusal}</Notice>}
-      {tailed.problem === undefined ? undefined : <Notice tone="bad">{tailed.problem}</Notice>}
+      {tailed.refusal === undefined ? undefined : (
+        <Notice tone="bad">{explain(tailed.refusal)}</Notice>
+      )}
+      {tailed.problems.length === 0 ? undefined : (
+        <Notice tone="warn">
+          {[...tailed.problems.map(asSentence), 'Press Restart when the nodes are back.'].join(
+            '\n',
+          )}
+        </Notice>
+      )}
       {tailed.state === 'open' && tailed.total === 0 ? (
         <Notice>Waiting for messages…</Notice>
       ) : undefined}
@@ -174,12 +193,16 @@ const STATE_TEXTS = {
   connecting: 'connecting',
   open: 'live',
   ended: 'ended',
+  stopped: 'stopped',
 } as const
 
-function TailState({ tailed: { state, total, skipped } }: { readonly tailed: Tailed }) {
+function TailState({ tailed: { state, total, skipped, problems } }: { readonly tailed: Tailed }) {
+  const isPartial = state === 'open' && problems.length > 0
   return (
     <>
-      <Badge tone={state === 'open' ? 'good' : 'warn'}>{STATE_TEXTS[state]}</Badge>{' '}
+      <Badge tone={state === 'open' && !isPartial ? 'good' : 'warn'}>
+        {isPartial ? 'misses some nodes' : STATE_TEXTS[state]}
+      </Badge>{' '}
       {plural(total, 'message')}
       {skipped > 0 ? `, ${formatCount(skipped)} skipped` : ''}
     </>

@@ -15,6 +15,7 @@ import {
   rateLines,
   timesOf,
 } from '../../lib/stats/chart-data.ts'
+import { queueWord } from '../../lib/jobs.ts'
 import { useParams } from '../../state/location.ts'
 import { Warnings, errorText } from '../ui.tsx'
 
@@ -25,7 +26,13 @@ const RANGES = [
 
 const milliseconds = (value: number): string => formatDuration(value * 1e6)
 
-export function Charts({ of }: { readonly of: HistoryOf }) {
+export function Charts({
+  of,
+  isQueue = false,
+}: {
+  readonly of: HistoryOf
+  readonly isQueue?: boolean
+}) {
   const [params, change] = useParams()
   const range: HistoryRange = params.get('range') === '24h' ? '24h' : '1h'
   const { data, error } = useQuery({
@@ -46,12 +53,22 @@ export function Charts({ of }: { readonly of: HistoryOf }) {
     >
       {error === null ? undefined : <Notice tone="bad">{errorText(error)}</Notice>}
       <Warnings message={data?.message} />
-      {data === undefined ? <div className={styles['canvas']} /> : <HistoryCharts history={data} />}
+      {data === undefined ? (
+        <div className={styles['canvas']} />
+      ) : (
+        <HistoryCharts history={data} isQueue={isQueue} />
+      )}
     </Panel>
   )
 }
 
-function HistoryCharts({ history }: { readonly history: History }) {
+function HistoryCharts({
+  history,
+  isQueue,
+}: {
+  readonly history: History
+  readonly isQueue: boolean
+}) {
   const charts = useMemo(() => {
     const first = firstShown(history)
     const times = timesOf(history, history.depth.length).slice(first)
@@ -75,12 +92,18 @@ function HistoryCharts({ history }: { readonly history: History }) {
       const format = milliseconds
       all.push({ title: 'End-to-end latency', lines: latencies, format, formatAxis: format })
     }
+    const worded = (label: string): string => (isQueue ? queueWord(label) : label)
     return all.map(({ lines, ...chart }) => ({
       ...chart,
+      title: worded(chart.title),
       times,
-      lines: lines.map((line) => ({ ...line, values: line.values.slice(first) })),
+      lines: lines.map((line) => ({
+        ...line,
+        label: worded(line.label),
+        values: line.values.slice(first),
+      })),
     }))
-  }, [history])
+  }, [history, isQueue])
   return (
     <div className={styles['charts']}>
       <Suspense fallback={<div className={styles['canvas']} />}>

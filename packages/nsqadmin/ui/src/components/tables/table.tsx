@@ -53,6 +53,8 @@ interface TableProps<Row> {
   /** Prefix of the URL parameters, for pages with several tables. */
   readonly prefix?: string
   readonly hasTotal?: boolean
+  /** On a phone, each row becomes a block of labelled values, so that no column is off the screen. */
+  readonly isStackable?: boolean
 }
 
 const PAGE_ROWS = 100
@@ -78,10 +80,19 @@ export function Table<Row>(props: TableProps<Row>) {
 
   return (
     <div>
+      {/* Above the rows, where the keyboard reaches it first. */}
+      {pages > 1 ? (
+        <Pages
+          page={page}
+          pages={pages}
+          rows={rows.length}
+          onPage={(next) => change({ [`${prefix}page`]: next === 1 ? undefined : String(next) })}
+        />
+      ) : undefined}
       {/* Scrolled by keyboard as well, hence the tab stop. */}
       {/* oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex */}
       <div className={styles['wrap']} tabIndex={0} role="region" aria-label={props.label}>
-        <table className={styles['table']}>
+        <table className={classes(styles['table'], props.isStackable && styles['stackable'])}>
           <caption>
             <VisuallyHidden>{props.label}</VisuallyHidden>
           </caption>
@@ -134,14 +145,6 @@ export function Table<Row>(props: TableProps<Row>) {
           ) : undefined}
         </table>
       </div>
-      {pages > 1 ? (
-        <Pages
-          page={page}
-          pages={pages}
-          rows={rows.length}
-          onPage={(next) => change({ [`${prefix}page`]: next === 1 ? undefined : String(next) })}
-        />
-      ) : undefined}
     </div>
   )
 }
@@ -226,7 +229,9 @@ function Cell<Row>({ column, isFirst, children }: CellProps<Row>) {
       {children}
     </th>
   ) : (
-    <td className={className}>{children}</td>
+    <td className={className} data-label={column.label}>
+      {children}
+    </td>
   )
 }
 

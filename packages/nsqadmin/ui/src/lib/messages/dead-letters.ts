@@ -46,15 +46,6 @@ function textOf(value: unknown): string {
   return typeof value === 'string' ? value : ''
 }
 
-/** The result of returning dead letters. */
-export function outcomeText(count: number, left: number): string {
-  if (count === 0 && left > 0) return `Returned none. ${left} remain.`
-  if (count === 0) return 'Returned none: they were already returned or dropped.'
-  return left === 0
-    ? `Returned ${count}.`
-    : `Returned ${count}. ${left} remain or have failed again.`
-}
-
 /** @param some the selected dead letters; empty for all that match the filter. */
 export function returnCommand(
   topic: string,

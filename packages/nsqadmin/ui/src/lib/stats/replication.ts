@@ -48,7 +48,7 @@ export function replicationStatus(replication: Replication): StatusLabel {
       return {
         tone: 'bad',
         label: 'NATS is full',
-        sentence: `${error}. Publishes to replicated topics are refused until consumers catch up or the limit is raised.`,
+        sentence: `${error}. Publishes to replicated topics are refused until consumers or retention free space, or the limit is raised.`,
       }
     case 'connecting':
       return {

@@ -70,6 +70,9 @@ export const CHANNELS = {
       repeat: textIfAny(
         'The `incarnation` of an earlier response. If the topic still has that incarnation, its existing declaration is not changed.',
       ),
+      renew: flag(
+        'With `repeat` and `schedules`, which a running worker sends every 10 s: restores a listed schedule that a declaration without a higher `version` has deleted. It is deleted again once other workers omit it and none lists it. Nothing else is changed.',
+      ),
       queue: flag(
         "Declare a job queue: adds `dedupe_by=id` and `track_ids=yes` to `settings`, and uses a `Queue`'s `defaults` if the body has none. Needs the feature `queues`.",
       ),
@@ -92,7 +95,7 @@ export const CHANNELS = {
     errors: {
       400: 'INVALID_SETTING INVALID_SCHEDULE',
       404: 'TOPIC_NOT_FOUND',
-      409: 'SETTINGS_DAMAGED',
+      409: 'SETTINGS_DAMAGED SCHEDULE_CONFLICT TOO_MANY_SCHEDULES',
       503: 'NOT_SAVED NOT_REPLICATED',
     },
   },

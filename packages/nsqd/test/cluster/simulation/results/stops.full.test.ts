@@ -123,6 +123,22 @@ for (const [where, kind] of Object.entries(STAGES)) {
     assert.equal(await client.answerOf(client.result('a')), '1')
   })
 
+  test(`${where}: a stop that is repeated before it is confirmed gets the same reply`, async () => {
+    const stage = await kind.start(SEED)
+    const { client, timeline } = stage
+    const token = await startJob(stage)
+    const requests = [
+      client.attempt(STOP),
+      client.request('POST /requeue', { tokens: [token] }),
+      ...[0, 1, 2, 3, 4, 6].map(
+        (ms) => new Promise((resolve) => timeline.after(ms, () => resolve(client.attempt(STOP)))),
+      ),
+    ]
+    const [first, , ...others] = await timeline.wait(Promise.all(requests))
+    for (const reply of [first, ...others])
+      assert.equal((reply as { result: string }).result, 'stopping')
+  })
+
   test(`${where}: a repeated stop leaves a later job with the id alone`, async () => {
     const stage = await kind.start(SEED)
     await stage.client.respond('requeue', await stopJob(stage))

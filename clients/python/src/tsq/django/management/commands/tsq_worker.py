@@ -24,6 +24,7 @@ from tsq._http.waiting import Waiter, run
 from tsq._models import Job, read_job
 from tsq._queue import Queue
 from tsq._runtime import log, printable, start_thread
+from tsq._tracing import process_of
 from tsq._worker.handlers import Handlers
 from tsq._worker.mistakes import check_handlers
 from tsq._worker.session import MAX_CONCURRENCY, MAX_JOBS, Session
@@ -185,7 +186,8 @@ def _sessions_of(backend: Backend, queues: dict[str, Queue], options: Any) -> li
     for name, queue in queues.items():
         around = partial(_like_a_request, queue.name, hook)
         handler, on_killed = partial(backend.run, queue=name), partial(report_killed, backend, name)
-        handlers = Handlers(queue.name, read_job, handler, around, on_killed)
+        process = process_of(queue._tracing, queue.name, queue._channel.name)
+        handlers = Handlers(queue.name, read_job, handler, around, on_killed, process=process)
         sessions.append(Session(queue._channel, handlers, count, timeout, processes, max_tasks))
         where = "in child processes" if processes else "on threads"
         log.info("%s: running tasks, %d at a time, %s", queue.name, count, where)

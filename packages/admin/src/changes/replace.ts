@@ -1,0 +1,161 @@
+// Replaces a pending job: with a new message, or with an edited copy of itself.
+
+import { type JobView, parseExactJson } from '@tsq/protocol'
+
+import type { Admin } from '../api/admin.ts'
+import { invalid } from '../api/arguments.ts'
+import { AdminError } from '../api/error.ts'
+import { JOB_HEADERS, jobHeadersOf } from '../api/job-headers.ts'
+import type { Replaced, ReplaceOptions } from '../api/job-types.ts'
+import { callJob, jobResult } from '../api/one-job/call.ts'
+import type { TotalResult } from '../api/types.ts'
+import { stateText } from './jobs.ts'
+import { applied, previewOf, wordsOf } from './report.ts'
+import type { Applied, Change, Target } from './types.ts'
+
+/** Enough to tell whether most bodies are JSON. */
+const BODY_BYTES = 64 * 1024
+
+const KEPT_HEADERS = new Set([...JOB_HEADERS, '##ttl'])
+
+export interface Replacement extends Target {
+  readonly publishId: string
+  readonly body: string
+}
+
+/** Of the earlier message only a job's options are kept. Adds a message if none is pending. */
+export function replacing(
+  admin: Admin,
+  target: Replacement,
+  options: Omit<ReplaceOptions, 'headers'>,
+): Change<TotalResult<Replaced>> {
+  const { topic, publishId, body } = target
+  const name = `${wordsOf(target).item} ${publishId}`
+  return {
+    async preview() {
+      const adds = `Adds ${name}, because none with this id is pending.`
+      const found = await find(admin, target).catch((error: unknown) => {
+        if (error instanceof AdminError && error.code === 'MESSAGE_NOT_FOUND') return undefined
+        throw error
+      })
+      if (found === undefined) return { effect: 'change', summary: adds, notes: [], gaps: [] }
+      const result = jobResult(found, {})
+      if (found.job?.state === 'running' && options.afterRun !== true)
+        return previewOf(result, { kind: 'none', summary: 'It cannot be replaced: it is running.' })
+      if (!isEditable(found.job)) return previewOf(result, { kind: 'change', summary: adds })
+      const summary = `Replaces ${name}. Its data, key, due time and own headers are discarded.`
+      return previewOf(result, { kind: 'loss', summary })
+    },
+    async apply() {
+      const { headers, warnings } = await jobHeadersOf(admin, topic, publishId)
+      const result = await admin.replace(topic, publishId, body, { ...options, headers })
+      return replaced({ ...result, warnings: [...result.warnings, ...warnings] }, name)
+    },
+  }
+}
+
+export interface Edit extends Replacement {
+  /** The message id of the job as the user has seen it. Any other is left alone. */
+  readonly ifId: string
+  /** From now on. The due time is kept by default. */
+  readonly delayMs?: number | undefined
+}
+
+/** Keeps the job's key, options and headers, as `Queue.update` does. */
+export function editing(admin: Admin, edit: Edit): Change<TotalResult<Replaced>> {
+  const { topic, publishId, body, ifId } = edit
+  const name = `${wordsOf(edit).item} ${publishId}`
+  const read = async () => {
+    const found = await find(admin, edit)
+    const job = found.jobs?.find(isEditable) ?? found.job
+    const unchanged = jobResult(found, { result: 'changed', id: undefined } as const)
+    if (!isEditable(job)) return { unchanged, obstacle: stateText(job) }
+    if (job!.message_id !== ifId)
+      return { unchanged, obstacle: 'it has been replaced since you opened it' }
+    checkEdit(job!, body)
+    return { unchanged, job }
+  }
+  const dueOf = (job: JobView): number | undefined =>
+    edit.delayMs === undefined ? job.due : Date.now() + edit.delayMs
+  return {
+    async preview() {
+      const { unchanged, job, obstacle } = await read()
+      if (job === undefined)
+        return previewOf(unchanged, {
+          kind: 'none',
+          summary: `It cannot be replaced: ${obstacle}.`,
+        })
+      const due = dueOf(job) ?? 0
+      const when = due > Date.now() ? `at ${new Date(due).toISOString()}` : 'at once'
+      return previewOf(unchanged, {
+        kind: 'loss',
+        summary: `Replaces the data of ${name}, and keeps its key and options. It is due ${when}.`,
+        notes: [
+          job.state === 'waiting' && 'it loses its place, and waits behind the others',
+          (job.attempts ?? 0) > 0 && 'its attempts start again',
+        ],
+      })
+    },
+    async apply() {
+      const { unchanged, job, obstacle } = await read()
+      if (job === undefined)
+        return applied(unchanged, { kind: 'unchanged', summary: `Not replaced: ${obstacle}.` })
+      const due = dueOf(job) ?? 0
+      const delayMs = Math.max(0, due - Date.now())
+      const headers = {
+        ...keptHeaders(job),
+        ...(delayMs > 0 && { '##due': String(Math.round(due)) }),
+      }
+      const options = { ifId, delayMs, headers, key: job.key, afterRun: job.running && true }
+      return replaced(await admin.replace(topic, publishId, body, options), name)
+    },
+  }
+}
+
+function find(admin: Admin, { topic, publishId }: Replacement) {
+  const content = { max_bytes: BODY_BYTES, headers: true }
+  return callJob(admin, { op: 'find', topic, publish_id: publishId, ...content })
+}
+
+function isEditable(job: JobView | undefined): boolean {
+  return job?.state === 'waiting' || job?.state === 'delayed'
+}
+
+function checkEdit(job: JobView, body: string): void {
+  if (job.children !== undefined || job.parent !== undefined)
+    invalid('it is a parent or a child, and a replacement would take it out of its family')
+  if (job.body === undefined || jsonProblem(job.body) !== undefined) return
+  const problem = jsonProblem(body)
+  if (problem !== undefined) invalid(`its data is JSON, but the new data is not: ${problem}`)
+}
+
+function jsonProblem(text: string): string | undefined {
+  try {
+    JSON.parse(text)
+    return undefined
+  } catch (error) {
+    // The rest of the parser's message quotes the data, which must stay out of the audit log.
+    return (
+      /position \d+/.exec((error as Error).message)?.[0].replace(/^/, 'see ') ?? 'check its syntax'
+    )
+  }
+}
+
+/** The other headers that begin with `##` describe one publish, and not the job. */
+function keptHeaders({ headers_json: json = '{}' }: JobView): Record<string, unknown> {
+  const all = Object.entries(parseExactJson(json) as object)
+  return Object.fromEntries(
+    all.filter(([name]) => !name.startsWith('##') || KEPT_HEADERS.has(name)),
+  )
+}
+
+function replaced(result: TotalResult<Replaced>, name: string): Applied<TotalResult<Replaced>> {
+  const wordings = {
+    replaced: { kind: 'done', summary: `Replaced ${name}.` },
+    added: { kind: 'done', summary: `Added ${name}, because none with this id was pending.` },
+    duplicate: { kind: 'unchanged', summary: 'Not replaced again: this token was used before.' },
+    running: { kind: 'unchanged', summary: 'Not replaced: it is running.' },
+    changed: { kind: 'unchanged', summary: 'Not replaced: it has changed since you opened it.' },
+  } as const
+  return applied(result, wordings[result.result])
+}

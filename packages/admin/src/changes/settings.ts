@@ -1,0 +1,139 @@
+// Changes the settings of a topic or channel, some of which discard stored messages.
+
+import type { Admin } from '../api/admin.ts'
+import { AdminError } from '../api/error.ts'
+import { describeFilterPreview } from '../api/operations/filters.ts'
+import type {
+  AdminResult,
+  EffectiveSettings,
+  SettingsChange,
+  SettingsPreview,
+  SettingsResult,
+  TopicSettingsOptions,
+} from '../api/types.ts'
+import { applied, counted, previewOf, unlessRefused, wordsOf } from './report.ts'
+import type { Change, Preview, Target } from './types.ts'
+
+/** For each limit that nsqd reports: what it discards, and the settings that decide that. */
+export const LIMITS: Readonly<Record<string, readonly [noun: string, ...settings: string[]]>> = {
+  ttl: ['unfinished message', 'ttl', 'when_expired'],
+  max_depth: ['waiting message', 'max_depth', 'when_full'],
+  retain_for: ['retained message', 'retain_for'],
+  retain_bytes: ['retained message', 'retain_bytes'],
+  max_dead: ['dead letter', 'max_dead'],
+  keep_dead_for: ['dead letter', 'keep_dead_for'],
+  keep_finished: ['record', 'keep_finished'],
+}
+const DISCARDING = new Set(Object.values(LIMITS).flatMap(([, ...names]) => names))
+
+/** Whether the change sets a limit, which may discard what is stored. */
+function changesLimit(change: SettingsChange): boolean {
+  return Object.keys(change).some((name) => DISCARDING.has(name))
+}
+
+export function changingSettings(
+  admin: Admin,
+  target: Target,
+  change: SettingsChange,
+  options: TopicSettingsOptions = {},
+): Change<SettingsResult> {
+  const { topic, channel } = target
+  const { subject } = wordsOf(target)
+  const stated = Object.entries(change)
+    .map(([name, value]) => (value === null ? `the reset of ${name}` : `${name}=${value}`))
+    .join(', ')
+  const read = (): Promise<AdminResult<EffectiveSettings>> =>
+    channel === undefined ? admin.topicSettings(topic) : admin.channelSettings(topic, channel)
+  return {
+    async preview() {
+      const parts = [
+        await previewLimits(admin, target, change),
+        await previewFilter(admin, target, change),
+      ].filter((part) => part !== undefined)
+      if (parts.length === 0) parts.push(await previewReach(admin, topic))
+      const losses = parts.filter(({ effect }) => effect === 'loss')
+      return {
+        effect: losses.length > 0 ? 'loss' : 'change',
+        summary: [`Saves ${stated} for ${subject}.`, ...losses.map((one) => one.summary)].join(' '),
+        notes: [...new Set(parts.flatMap(({ notes }) => notes))],
+        gaps: [...new Set(parts.flatMap(({ gaps }) => gaps))],
+      }
+    },
+    async apply() {
+      const before = await unlessRefused(read())
+      const result = await (channel === undefined
+        ? admin.setTopicSettings(topic, change, options)
+        : admin.setChannelSettings(topic, channel, change))
+      if (before !== undefined && valuesOf(before) === valuesOf(result)) {
+        const summary = `Nothing was changed: ${subject} has these values already.`
+        return applied(result, { kind: 'unchanged', summary })
+      }
+      return applied(result, { kind: 'done', summary: `Saved ${stated} for ${subject}.` })
+    },
+  }
+}
+
+function valuesOf({ nodes }: AdminResult<EffectiveSettings>): string {
+  return JSON.stringify(
+    nodes.map(({ node, own, settings, damaged }) => [node, own, settings, damaged]),
+  )
+}
+
+/** For a change that discards nothing: the nodes that it would miss. */
+async function previewReach(admin: Admin, topic: string): Promise<Preview> {
+  // Settings create their topic, and the change itself reports any other refusal.
+  const stats = await unlessRefused(admin.stats({ topic }))
+  return previewOf(stats ?? { nodes: [], failed: [], warnings: [] }, {
+    kind: 'change',
+    summary: '',
+  })
+}
+
+async function previewLimits(
+  admin: Admin,
+  target: Target,
+  change: SettingsChange,
+): Promise<Preview | undefined> {
+  if (!changesLimit(change)) return undefined
+  const { topic, channel } = target
+  // The filter has its own count, and partitioning moves the messages and discards none.
+  const { filter: _filter, partitions: _partitions, ...settings } = change
+  try {
+    const result = await (channel === undefined
+      ? admin.previewSettings(topic, settings)
+      : admin.previewSettings(topic, {}, { channels: { [channel]: settings } }))
+    const losses = result.discards.map((one) => lossOf(one, target))
+    const summary = losses.join(' ') || 'Nothing is discarded.'
+    return previewOf(result, { kind: losses.length > 0 || !result.ok ? 'loss' : 'change', summary })
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error
+    // Settings create their topic, which then has nothing to lose.
+    if (error.code === 'TOPIC_NOT_FOUND') return undefined
+    if (error.code !== 'NOT_SUPPORTED' && error.code !== 'UNREACHABLE') throw error
+    const summary = 'It may discard messages, which could not be counted.'
+    return { effect: 'loss', summary, notes: [], gaps: [error.message] }
+  }
+}
+
+function lossOf(discard: SettingsPreview['discards'][number], target: Target): string {
+  const { channel, setting, count, unchecked } = discard
+  const { item, dead } = wordsOf(target)
+  // A later release may report further limits.
+  const [noun] = LIMITS[setting] ?? ['message']
+  const lost = counted(count, noun.replace('message', item).replace('dead letter', dead))
+  const place = target.channel === undefined && channel ? ` of channel ${channel}` : ''
+  const more = unchecked === 0 ? '' : `, and perhaps some of the ${unchecked} that were not checked`
+  return `${setting} discards ${lost}${place}${more}.`
+}
+
+async function previewFilter(
+  admin: Admin,
+  { topic, channel }: Target,
+  { filter }: SettingsChange,
+): Promise<Preview | undefined> {
+  if (channel === undefined || typeof filter !== 'string' || filter === 'off') return undefined
+  const result = await admin.previewFilter(topic, channel, filter)
+  const maySkip = result.skipped + result.unchecked > 0 || !result.ok
+  const summary = `${describeFilterPreview(result).replace(/^the/, 'The')}.`
+  return previewOf(result, { kind: maySkip ? 'loss' : 'change', summary })
+}

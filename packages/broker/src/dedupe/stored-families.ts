@@ -1,0 +1,146 @@
+// What a log with `track_ids` knows of its jobs with children, beyond what each channel knows.
+// See docs/dev/children.md#opening-a-log.
+
+import {
+  CHILD_HEADER,
+  CHILDREN_HEADER,
+  HeaderFinder,
+  parseFamilyLink,
+  readSequence,
+} from '@tsq/protocol'
+
+import { publishedMsAt } from '../log/reading/frame-time.ts'
+import { findOne } from '../log/reading/log-reader.ts'
+import { childCountOf, dueMsOfParent } from '../log/parents.ts'
+import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
+import type { PartState } from '../part/part-state.ts'
+import { SequenceSet } from '../window/sequence-set.ts'
+
+const CHILD = new HeaderFinder(CHILD_HEADER, { isRare: true })
+const CHILDREN = new HeaderFinder(CHILDREN_HEADER, { isRare: true })
+
+interface Link {
+  readonly parent: number
+  readonly count: number
+}
+
+/** Nothing here is saved: `PendingIds` shows it every message when the log is opened or replayed. */
+export class StoredFamilies {
+  /** The parents that may be pending. */
+  readonly #parents = new SequenceSet()
+  /** The retries and reruns of parents that may be pending. */
+  readonly #repeated = new SequenceSet()
+  /** The children that were read since the last {@link takeOrphans}, by the text of their link. */
+  readonly #children = new Map<string, Link & { readonly sequences: number[] }>()
+  #returned: (Link & { readonly sequence: number; readonly marker: number })[] = []
+  #oldest: { readonly parent: number; readonly addedMs: number } | undefined
+  readonly #part: PartState
+  readonly #isPending: (sequence: number) => boolean
+
+  constructor(part: PartState, isPending: (sequence: number) => boolean) {
+    this.#part = part
+    this.#isPending = isPending
+  }
+
+  /** Whether a parent has not ended, in its first run or a later one. */
+  get hasPendingParent(): boolean {
+    this.sweep()
+    return this.#parents.count + this.#repeated.count > 0
+  }
+
+  /** Forgets the oldest parents that have ended. */
+  sweep(): void {
+    this.#sweep(this.#parents)
+    this.#sweep(this.#repeated)
+  }
+
+  #sweep(parents: SequenceSet): void {
+    while (parents.count > 0 && !this.#isPending(parents.next())) parents.delete(parents.next())
+  }
+
+  /**
+   * When the oldest parent that has not ended was added, in Unix ms; Infinity if there is none.
+   * It is 0 if that is unknown, as for a parent that runs again.
+   */
+  oldestParentMs(): number {
+    this.sweep()
+    if (this.#repeated.count > 0) return 0
+    const parent = this.#parents.next()
+    if (parent >= this.#part.log.committedSequence) return Infinity
+    if (this.#oldest?.parent === parent) return this.#oldest.addedMs
+    const found = findOne(this.#part.log, parent)
+    if (found.kind !== 'frame') return 0
+    return (this.#oldest = { parent, addedMs: publishedMsAt(found.bytes, found.start) }).addedMs
+  }
+
+  addParent(sequence: number): void {
+    // An idle topic is swept, and a busy one forgets its former parents here.
+    this.sweep()
+    this.#parents.add(sequence)
+  }
+
+  /**
+   * Notes a stored message, whose headers span `headers`…`body`. The log may be being scanned, so
+   * {@link takeOrphans} and {@link linkReturned} do the rest.
+   */
+  read(sequence: number, source: Buffer, headers: number, body: number, dueMs: number): void {
+    if (childCountOf(dueMs) !== undefined && this.#isPending(sequence)) this.#parents.add(sequence)
+    if (dueMs < 0 && headers < body && CHILDREN.find(source, headers, body))
+      this.#repeated.add(sequence)
+    if (headers === body || !CHILD.find(source, headers, body) || !this.#isPending(sequence)) return
+    const text = source.toString('latin1', CHILD.start, CHILD.end)
+    const known = this.#children.get(text)
+    const count = known?.count ?? parseFamilyLink(text)?.count
+    if (count === undefined) return
+    const parent =
+      known?.parent ?? readSequence(source, CHILD.start, this.#part.idPrefixes, sequence)
+    if (dueMs < 0) this.#returned.push({ parent, count, sequence, marker: dueMs })
+    // A copy of a child, as from a consumer that passes headers on, is not where its header says.
+    else if (sequence >= parent || sequence < parent - count) return
+    else if (known !== undefined) known.sequences.push(sequence)
+    else this.#children.set(text, { parent, count, sequences: [sequence] })
+  }
+
+  /**
+   * The children among the messages read whose parent was cancelled, or was cut off by a crash.
+   *
+   * @throws if a read fails.
+   */
+  takeOrphans(): number[] {
+    const { log, removals } = this.#part
+    const families = [...this.#children.values()]
+    this.#children.clear()
+    // After a failover, another message may have the number that the parent was to get.
+    const hasParent = ({ parent, count }: Link): boolean =>
+      parent < log.committedSequence &&
+      log.exists(parent) &&
+      !removals.isOmitted(parent) &&
+      log.dueMsOf(parent) === dueMsOfParent(count)
+    return families.flatMap((family) => (hasParent(family) ? [] : family.sequences))
+  }
+
+  /** Makes the parents wait for the retried children among the messages read. @throws if a read fails. */
+  linkReturned(): void {
+    if (this.#returned.length === 0) return
+    const returned = this.#returned
+    this.#returned = []
+    for (const channel of this.#part.channels.values()) {
+      const own = singleChannelMarkerOf(channel.name)
+      for (const { parent, sequence, marker } of returned)
+        if (parent > 0 && !isForAnother(marker, own))
+          channel.families?.addReturned(parent, sequence)
+    }
+  }
+
+  /** The stored children of those messages that are parents, ascending. @throws if a read fails. */
+  childrenOf(sequences: readonly number[]): number[] {
+    const { log } = this.#part
+    const children: number[] = []
+    for (const parent of sequences) {
+      if (!this.#parents.has(parent)) continue
+      const first = parent - (childCountOf(log.dueMsOf(parent)) ?? 0)
+      for (let at = first; at < parent; at++) children.push(at)
+    }
+    return children
+  }
+}

@@ -1,0 +1,40 @@
+// A job with children is stored as its children, directly followed by the parent. The parent is a
+// deferred message whose due time lies thousands of years ahead, and says how many children it has.
+// So every channel that receives the parent learns of its children without reading a header, and a
+// release that knows no children never runs the parent too early. See docs/dev/children.md.
+
+import {
+  CHILD_HEADER,
+  CHILDREN_HEADER,
+  HeaderFinder,
+  HEADERS_LENGTH_BYTES,
+  MAX_CHILDREN,
+} from '@tsq/protocol'
+
+const LINKS = [CHILD_HEADER, CHILDREN_HEADER].map(
+  (name) => new HeaderFinder(name, { isRare: true }),
+)
+
+/** The due time of a parent without children, in Unix ms. It is part of the format on disk. */
+export const PARENT_DUE_MS = 2 ** 47
+
+export function dueMsOfParent(childCount: number): number {
+  return PARENT_DUE_MS + childCount
+}
+
+/** The number of children of a message that is stored with this due time; undefined unless it is a parent. */
+export function childCountOf(dueMs: number): number | undefined {
+  const count = dueMs - PARENT_DUE_MS
+  return count >= 0 && count <= MAX_CHILDREN ? count : undefined
+}
+
+/** Whether a time stands for a parent's due time, even after a conversion between two clocks. */
+export function isParentTime(timeMs: number): boolean {
+  return timeMs > PARENT_DUE_MS / 2
+}
+
+/** Whether a message is a stored parent or child. It has headers: length(uint16) JSON body. */
+export function isInFamily(message: Buffer): boolean {
+  const body = HEADERS_LENGTH_BYTES + message.readUInt16BE(0)
+  return LINKS.some((link) => link.find(message, HEADERS_LENGTH_BYTES, body))
+}

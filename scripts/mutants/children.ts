@@ -1,0 +1,57 @@
+import type { Mutant } from './mutant.ts'
+
+const FAMILIES = 'packages/broker/test/families/families.test.ts'
+const MODEL = 'packages/broker/test/families/model.test.ts'
+
+/** Bugs in jobs with children. */
+export const CHILDREN_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'children: releases a parent once its first child has ended',
+    file: 'broker/dist/src/channel/families/families.js',
+    text: 'return family.next === family.parent;',
+    replacement: 'return family.next > family.first || family.next === family.parent;',
+    caughtBy: MODEL,
+  },
+  {
+    name: 'children: runs the children of a cancelled parent',
+    file: 'broker/dist/src/channel/operations/administration.js',
+    text: 'this.cancel(children);',
+    replacement: ';',
+    caughtBy: MODEL,
+  },
+  {
+    name: 'children: retries a running child of a cancelled parent',
+    file: 'broker/dist/src/channel/operations/administration.js',
+    text: 'this.#channel.stopRun(child);',
+    replacement: ';',
+    caughtBy: MODEL,
+  },
+  {
+    name: 'children: runs the children whose parent a crash has cut off',
+    file: 'broker/dist/src/dedupe/pending-ids.js',
+    text: 'orphans.length > 0',
+    replacement: 'false',
+    caughtBy: FAMILIES,
+  },
+  {
+    name: 'children: does not wait for a retried child',
+    file: 'broker/dist/src/dedupe/stored-families.js',
+    text: 'channel.families?.addReturned(parent, sequence);',
+    replacement: ';',
+    caughtBy: FAMILIES,
+  },
+  {
+    name: 'children: lets the records expire that a parent will read',
+    file: 'broker/dist/src/topic/part.js',
+    text: 'passExpired(keptFromMs)',
+    replacement: 'passExpired()',
+    caughtBy: FAMILIES,
+  },
+  {
+    name: 'children: forgets the parents of a copied channel',
+    file: 'broker/dist/src/channel/operations/copying.js',
+    text: 'messages.defer(parent, PARENT_DUE_MS);',
+    replacement: ';',
+    caughtBy: FAMILIES,
+  },
+]
