@@ -275,6 +275,34 @@ def test_a_signal_to_all_processes_costs_a_job_with_a_subprocess_no_attempt(queu
     assert "KillMode=mixed" in worker.output
 
 
+@pytest.mark.parametrize(
+    "work",
+    [
+        "queue.work(handle)",
+        "queue.work(handle_async)",
+        "asyncio.run(tsq.AsyncQueue(topic, url).work(handle_async))",
+    ],
+)
+def test_a_signal_that_does_not_wake_the_main_thread_stops_the_worker(
+    queue, topic, url, script, work
+):
+    queue.add(1, id="a")
+    worker = script(f"""
+        import threading
+        topic, url = {topic!r}, {url!r}
+        def signal_this_thread():
+            while not queue.find("a").completed:
+                time.sleep(0.01)
+            signal.pthread_kill(threading.get_ident(), signal.SIGTERM)
+        def handle(job):
+            threading.Thread(target=signal_this_thread).start()
+        async def handle_async(job):
+            handle(job)
+        {work}
+    """)
+    assert worker.wait(60) == 0, worker.output
+
+
 def test_a_worker_below_another_says_why_it_starts_late(queue, script):
     queue.add(1)
     worker = script("""

@@ -27,6 +27,12 @@ MAX_CONCURRENCY = 1000
 MAX_JOBS = sys.maxsize
 _TICK = 0.05
 """How often time limits and the stop event are checked. Only `is_set` is common to all events."""
+_SIGNAL_CHECK = 0.2
+"""How long the caller's thread sleeps at a time.
+
+Python runs signal handlers only on the main thread, while that is awake. A signal does not wake it
+if the signal reaches another thread, or arrives just before the main thread goes to sleep.
+"""
 
 
 class Session:
@@ -127,12 +133,17 @@ class Session:
             self._fork_server = ForkServer(self._handlers)
 
     def _wait_until_needed(self) -> None:
-        # A signal that reaches another thread does not wake this one, which must run its handler.
-        while not self._needs_caller.wait(4 * _TICK):
+        while not self._needs_caller.wait(_SIGNAL_CHECK):
             pass
+
+    def _keep_waking(self, loop: asyncio.AbstractEventLoop) -> None:
+        """`signal.set_wakeup_fd` would need no timer, but it may be in use by the application."""
+        if not self.ended.done():
+            loop.call_later(_SIGNAL_CHECK, self._keep_waking, loop)
 
     async def _serve_coroutines(self) -> None:
         watching = self._coroutines.attach()
+        self._keep_waking(asyncio.get_running_loop())
         working = asyncio.wrap_future(self.ended)
         working.add_done_callback(lambda _: watching.cancel())
         try:
