@@ -207,12 +207,20 @@ const scanner = new HeaderScanner()
 let checkedDelayMs = 0
 
 /**
- * Validates a publisher's headers: a JSON object of up to 64 members in 32 KiB. Returns the number of headers.
+ * Validates a publisher's headers: a JSON object of up to 64 members in 32 KiB, each at most 512 levels deep.
+ * Returns the number of headers.
  *
  * @param source borrowed for the call.
  * @throws {HeaderError}
  */
 export function checkHeaders(source: Buffer, start: number, end: number): number {
+  const count = checkStoredHeaders(source, start, end)
+  if (scanner.levels > MAX_LEVELS) throw new HeaderError('headers nested too deeply')
+  return count
+}
+
+/** Like {@link checkHeaders}, but for a message in a log, where releases up to 0.8.0 stored any depth. */
+export function checkStoredHeaders(source: Buffer, start: number, end: number): number {
   if (end - start > MAX_HEADERS_BYTES) {
     throw new HeaderError(`headers too big ${end - start} > ${MAX_HEADERS_BYTES}`)
   }
@@ -234,8 +242,6 @@ export function checkHeaders(source: Buffer, start: number, end: number): number
 /** Like {@link checkHeaders}, but returns the delay that `##defer` asks for, or 0. */
 export function checkHeadersForDelay(source: Buffer, start: number, end: number): number {
   checkHeaders(source, start, end)
-  // Only for a new message, because stored ones may be deeper.
-  if (scanner.levels > MAX_LEVELS) throw new HeaderError('headers nested too deeply')
   return checkedDelayMs
 }
 

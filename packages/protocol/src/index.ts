@@ -108,6 +108,7 @@ export {
   addedMsOf,
   checkHeaders,
   checkHeadersForDelay,
+  checkStoredHeaders,
   readDigits,
   extensionBytesAt,
   headerEntries,

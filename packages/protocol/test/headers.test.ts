@@ -6,10 +6,12 @@ import * as fc from '@tsq/testing/fast-check'
 import {
   checkHeaders,
   checkHeadersForDelay,
+  checkStoredHeaders,
   decodeReceipt,
   encodeMpubExt,
   encodePubExt,
   encodeReceipt,
+  familyProblem,
   HeaderError,
   HeaderFinder,
   JSON_HEADERS,
@@ -250,5 +252,19 @@ const publish = (text: string) => checkHeadersForDelay(Buffer.from(text), 0, tex
 test('a new message may have 512 levels in a header, and a stored one any number', () => {
   assert.throws(() => publish(nested(513)), new HeaderError('headers nested too deeply'))
   assert.equal(publish(nested(512)), 0)
-  assert.equal(count(nested(10_000)), 2)
+  assert.throws(() => count(nested(513)), new HeaderError('headers nested too deeply'))
+  const stored = Buffer.from(nested(10_000))
+  assert.equal(checkStoredHeaders(stored, 0, stored.length), 2)
+})
+
+test("a child's header has the same limit of levels", () => {
+  const family = (levels: number) => ({
+    body: 'parent',
+    children: [{ body: 'child', headers_json: nested(levels) }],
+  })
+  assert.equal(familyProblem(family(512)), undefined)
+  assert.equal(
+    familyProblem(family(513)),
+    'child 0 has invalid headers: headers nested too deeply',
+  )
 })

@@ -1,6 +1,6 @@
 import { BatchScanner, type Damage, findPadding, type LogFiles, Segment } from '@tsq/broker'
 import {
-  checkHeaders,
+  checkStoredHeaders,
   extensionBytesAt,
   frameBytesAt,
   HEADERS_AT,
@@ -143,7 +143,7 @@ function findBrokenHeaders(frames: Buffer, firstSequence: number): number {
     const body = start + extensionBytesAt(frames, start)
     if (frames[start] !== JSON_HEADERS || body >= at) return sequence
     try {
-      checkHeaders(frames, start + HEADERS_AT, body)
+      checkStoredHeaders(frames, start + HEADERS_AT, body)
     } catch {
       return sequence
     }
