@@ -8,7 +8,7 @@ import { constants } from 'node:os'
 
 const UNNAMED_CODE = /^(?:UNKNOWN|Unknown system error -\d+|)$/
 const UNNAMED_TEXT = /^(?:UNKNOWN|Unknown system error -\d+): [^,]*/
-/** Since Node 24, most errors of `rmSync` have no code or number, only the C library's text. */
+/** Most errors of `rmSync` have no code or number, only the C library's text. */
 const ONLY_TEXT = /^\w*, Unknown error: ([^']*[^' ])/
 
 const NAMES = new Map(Object.entries(constants.errno).map(([name, errno]) => [-errno, name]))

@@ -247,6 +247,10 @@ test('a check returns the delay of its own headers, not that of earlier ones', (
 })
 
 const nested = (levels: number) => `{"a":${'['.repeat(levels)}${']'.repeat(levels)},"b":[]}`
+const family = (levels: number) => ({
+  body: 'parent',
+  children: [{ body: 'child', headers_json: nested(levels) }],
+})
 const publish = (text: string) => checkHeadersForDelay(Buffer.from(text), 0, text.length)
 
 test('a new message may have 512 levels in a header, and a stored one any number', () => {
@@ -258,13 +262,6 @@ test('a new message may have 512 levels in a header, and a stored one any number
 })
 
 test("a child's header has the same limit of levels", () => {
-  const family = (levels: number) => ({
-    body: 'parent',
-    children: [{ body: 'child', headers_json: nested(levels) }],
-  })
   assert.equal(familyProblem(family(512)), undefined)
-  assert.equal(
-    familyProblem(family(513)),
-    'child 0 has invalid headers: headers nested too deeply',
-  )
+  assert.equal(familyProblem(family(513)), 'child 0 has invalid headers: headers nested too deeply')
 })

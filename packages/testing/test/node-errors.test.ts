@@ -35,7 +35,7 @@ function recorded(): { cause: string; call: string; error: NodeJS.ErrnoException
 
 test('the doubles throw what Node throws on a real volume', ON_LINUX, () => {
   for (const { cause, call, error } of recorded()) {
-    // Node 24's `rmSync` is not a system call, and has errors of its own kind.
+    // `rmSync` is not a system call, and has errors of its own kind.
     if (error.syscall === 'rm') continue
     const paths = Array.from(error.message.matchAll(/'(\w+)'/g), ([, name]) => name!)
     const syscall = call === 'writevSync' ? 'writev' : error.syscall!

@@ -21,7 +21,7 @@ function call<T>(run: () => T): T {
 }
 
 /**
- * Node's `recursive` option reports a quota, a read-only volume and a failed device as `ENOENT`.
+ * Node's `recursive` option reports a quota and a failed device as `ENOENT`.
  * Repeating the call without it gives the real error.
  */
 function makeWithParents(folder: string): void {
