@@ -10,6 +10,8 @@ const SYNCHRONOUS_COMMIT = { background: 'off', always: 'on' } as const
 /** The client works on one batch while the server works on another. */
 const FETCHERS = 2
 const IDLE_MS = 10
+/** pg-boss's own counts are cached. */
+const UNFINISHED = "SELECT 1 FROM pgboss.job WHERE state < 'completed' LIMIT 1"
 
 interface Boss {
   start(): Promise<unknown>
@@ -17,16 +19,15 @@ interface Boss {
   getDb(): { executeSql(text: string): Promise<{ rows: Record<string, string>[] }> }
   createQueue(name: string): Promise<void>
   send(name: string, data: Job): Promise<unknown>
-  insert(jobs: readonly { name: string; data: Job }[]): Promise<unknown>
+  insert(name: string, jobs: readonly { data: Job }[]): Promise<unknown>
   fetch(name: string, options: object): Promise<{ id: string; data: Job }[]>
   complete(name: string, ids: readonly string[]): Promise<unknown>
-  getQueueSize(name: string, options: object): Promise<number>
-  clearStorage(): Promise<void>
+  deleteAllJobs(): Promise<unknown>
 }
 
 export async function startPgBoss(sync: Sync): Promise<JobQueue> {
   const { exports, version } = loadPeer('pg-boss')
-  const PgBoss = exports as new (url: string) => Boss
+  const { PgBoss } = exports as { PgBoss: new (url: string) => Boss }
   const port = await findFreePort()
   const commit = `synchronous_commit=${SYNCHRONOUS_COMMIT[sync]}`
   const settings = ['listen_addresses=127.0.0.1', `port=${port}`, 'fsync=on', commit]
@@ -38,11 +39,15 @@ export async function startPgBoss(sync: Sync): Promise<JobQueue> {
   return {
     label: `pg-boss ${version}, PostgreSQL ${rows[0]?.['server_version']?.split(' ')[0]}, ${commit}`,
     add: (job) => boss.send(QUEUE, job),
-    addBulk: (jobs) => boss.insert(jobs.map((data) => ({ name: QUEUE, data }))),
+    addBulk: (jobs) =>
+      boss.insert(
+        QUEUE,
+        jobs.map((data) => ({ data })),
+      ),
     work: (handler) => work(boss, handler),
-    isEmpty: async () => (await boss.getQueueSize(QUEUE, { before: 'completed' })) === 0,
+    isEmpty: async () => (await boss.getDb().executeSql(UNFINISHED)).rows.length === 0,
     [Symbol.asyncDispose]: async () => {
-      await boss.stop({ graceful: false, wait: true })
+      await boss.stop({ graceful: false })
       await server[Symbol.asyncDispose]()
     },
   }
@@ -53,7 +58,7 @@ function work(boss: Boss, handler: (job: Job) => void): AsyncDisposable {
   const stopping = new AbortController()
   const fetchers = Array.from({ length: FETCHERS }, async () => {
     while (!stopping.signal.aborted) {
-      const jobs = await boss.fetch(QUEUE, { batchSize: BULK, priority: false })
+      const jobs = await boss.fetch(QUEUE, { batchSize: BULK })
       for (const { data } of jobs) handler(data)
       const ids = jobs.map(({ id }) => id)
       await (ids.length === 0 ? sleep(IDLE_MS) : boss.complete(QUEUE, ids))
@@ -64,7 +69,7 @@ function work(boss: Boss, handler: (job: Job) => void): AsyncDisposable {
       stopping.abort()
       await Promise.all(fetchers)
       // Completed rows would slow the next run, and their vacuum that of another system.
-      await boss.clearStorage()
+      await boss.deleteAllJobs()
     },
   }
 }
