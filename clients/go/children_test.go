@@ -82,6 +82,8 @@ func TestReplacingOrCancellingAParentCancelsItsChildren(t *testing.T) {
 	must(s.queue.Cancel(background, "doc"))
 	counts := must(s.queue.Counts(background))
 	equal(t, counts.Waiting+counts.Delayed, 0)
+	_, err := s.queue.Rerun(background, "doc")
+	equal(t, strings.Contains(fmt.Sprint(err), "CHILDREN_CANCELLED"), true)
 }
 
 func TestAFamilyThatCannotHoldIsRefused(t *testing.T) {

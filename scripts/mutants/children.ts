@@ -2,6 +2,7 @@ import type { Mutant } from './mutant.ts'
 
 const FAMILIES = 'packages/broker/test/families/families.test.ts'
 const MODEL = 'packages/broker/test/families/model.test.ts'
+const AGAIN = 'packages/broker/test/families/starting-again.test.ts'
 
 /** Bugs in jobs with children. */
 export const CHILDREN_MUTANTS: readonly Mutant[] = [
@@ -39,6 +40,20 @@ export const CHILDREN_MUTANTS: readonly Mutant[] = [
     text: 'channel.families?.addReturned(parent, sequence);',
     replacement: ';',
     caughtBy: FAMILIES,
+  },
+  {
+    name: 'children: starts new children beside the stopped ones of their id',
+    file: 'broker/dist/src/dedupe/stopped-children.js',
+    text: 'stopped.size === 0',
+    replacement: 'true',
+    caughtBy: MODEL,
+  },
+  {
+    name: 'children: waits for only one of the earlier runs',
+    file: 'broker/dist/src/channel/operations/replaced-runs.js',
+    text: '--successor.runCount > 0',
+    replacement: 'false',
+    caughtBy: AGAIN,
   },
   {
     name: 'children: lets the records expire that a parent will read',

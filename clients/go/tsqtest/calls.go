@@ -84,6 +84,8 @@ func (s *Server) perform(t *topic, c call) object {
 		j.State, j.Attempts, j.Error, j.added = tsq.Waiting, 0, "", s.now
 		t.latest[j.ID] = j
 		return done(tsq.ResultRetried)
+	case c.Op == "rerun" && j.hasRecord() && len(j.children) > 0 && (j.State == tsq.Cancelled || j.State == tsq.Replaced):
+		return object{"outcome": "refused", "status": 409, "code": "CHILDREN_CANCELLED", "detail": "its children were cancelled with the job"}
 	case c.Op == "rerun" && j.hasRecord():
 		delete(t.latest, j.ID)
 		s.add(t, message{ID: j.ID, Key: j.Key, Body: string(j.Body), Headers: j.Headers})

@@ -45,7 +45,7 @@ export {
 } from './base/dead-letter-names.ts'
 export { discardOldestRecords } from './compaction/disk-pressure.ts'
 export { coverageOf, listRecords, recordsOf } from './finished/records.ts'
-export { rerunRecord } from './finished/rerun.ts'
+export { hasLostChildren, rerunRecord } from './finished/rerun.ts'
 export { findKept, type KeptId, showKept, showRecord } from './peek/kept.ts'
 export { expectedWhere, idFormsOf, parseFailure, parseWhere, WHERE } from './peek/filter.ts'
 export type { DeadLetterSelector, Where } from './peek/filter.ts'

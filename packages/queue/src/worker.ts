@@ -153,7 +153,10 @@ export class Worker<Data> implements QueueWorker {
         const handler = settings.findHandler(job)
         if (handler === undefined) return this.#passOn(job)
         if (!message.keepsResult) return handler(job)
-        return withResult(message, handler(job), options.topic, settings.resultSchema)
+        // A child's result is for its parent, and the schema describes what a caller waits for.
+        const schema =
+          settings.resultSchema && job.parent === undefined ? settings.resultSchema : undefined
+        return withResult(message, handler(job), options.topic, schema)
       })
     })
   }

@@ -20,7 +20,7 @@ import { Checkpoints } from './operations/checkpoints.ts'
 import { LogUsage } from './operations/log-usage.ts'
 import type { Wakeups } from './wakeups.ts'
 import { Dispatcher } from './delivery/dispatcher.ts'
-import type { ChannelContext, ChannelHost } from './host.ts'
+import type { ChannelContext, ChannelHost, ChildRetries } from './host.ts'
 import type {
   AdministeredChannel,
   ChannelView,
@@ -435,6 +435,10 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     return this.#messages.families as Families | undefined
   }
 
+  childRetriesOf(parent: number): ChildRetries | undefined {
+    return this.#host.intake.childRetriesOf(parent, this.name)
+  }
+
   #releaseParents(families: Families): void {
     if (this.deferral.isComplete) families.release()
     if (families.isEmpty) this.#messages.families = undefined
@@ -644,6 +648,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
       messages,
       retries,
       families: this.families,
+      childRetriesOf: (parent) => this.childRetriesOf(parent),
       index,
       log,
       releasedSequence,

@@ -30,13 +30,23 @@ export interface Gate<C> {
   isOpen(log: C): boolean
 }
 
+/** The retries of a parent's children that one channel has pending. */
+export interface ChildRetries {
+  readonly pending: readonly number[]
+  /** The number of the parent's children. */
+  readonly total: number
+}
+
 /** What a `ChannelLog`, here `C`, needs of its topic part. */
 export interface ChannelHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
   readonly moves: Moves
   readonly pins: Set<Pin>
-  readonly intake: { idOf(sequence: number): string }
+  readonly intake: {
+    idOf(sequence: number): string
+    childRetriesOf(parent: number, channel: ChannelName): ChildRetries | undefined
+  }
   /** Set for a log of dead letters or records. */
   readonly kept:
     | {

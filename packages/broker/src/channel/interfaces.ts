@@ -18,6 +18,7 @@ import type { Runs } from './runs/runs.ts'
 import type { ChannelTimes } from './time/channel-times.ts'
 import type { Deferral } from './time/deferral.ts'
 import type { Families } from './families/families.ts'
+import type { ChildRetries } from './host.ts'
 import type { DueTimes } from './time/due-times.ts'
 import type { QuotaUsage } from '../storage/stored-state.ts'
 
@@ -37,6 +38,7 @@ export interface ChannelView {
   readonly times: Pick<ChannelTimes, 'searchDueTimes'>
   /** Undefined unless a parent waits for its children. */
   readonly families: Pick<Families, 'countsOf'> | undefined
+  childRetriesOf(parent: number): ChildRetries | undefined
   readonly retries: { fatalErrorOf(sequence: number): string | undefined }
   readonly messages: {
     readonly filter: MessageFilter | undefined

@@ -87,7 +87,7 @@ export interface MessageFilter {
  * run at once.
  */
 export interface RunWatcher {
-  add(run: number, successor: number, storedDueMs?: number): void
+  add(run: number, successor: number, first: number, storedDueMs?: number): void
   postpones(sequence: number): boolean
   leftFlight(sequence: number): void
   endRuns(): void

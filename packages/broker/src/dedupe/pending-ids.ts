@@ -36,6 +36,7 @@ import { IdTable } from './id-table.ts'
 import { PendingPairs } from './pending-pairs.ts'
 import { RunningIds } from './running-ids.ts'
 import { SharedIds } from './shared-ids.ts'
+import { firstOfFamily, stoppedChildrenBefore } from './stopped-children.ts'
 import { StoredFamilies } from './stored-families.ts'
 import type { Fanout } from '../part/fanout.ts'
 import type { RecordedChanges } from '../part/recorded-changes.ts'
@@ -404,8 +405,27 @@ export class PendingIds {
 
   /** Makes each channel postpone a committed replacement while it has one of `runs` in flight. */
   deliverAfter(runs: readonly number[], successor: number, storedDueMs?: number): void {
+    const first = this.families.isParent(successor)
+      ? firstOfFamily(this.part.log, successor)
+      : successor
     for (const channel of this.part.channels.values())
-      for (const run of runs) channel.admin.deliverAfter(run, successor, storedDueMs)
+      for (const run of runs) channel.admin.deliverAfter(run, successor, first, storedDueMs)
+  }
+
+  /** Makes the families that were just committed or read wait for the stopped children of their ids. */
+  awaitStoppedChildren(): void {
+    const parents = this.families.takeNewParents()
+    if (parents.length === 0) return
+    for (const [parent, runs] of stoppedChildrenBefore(this.part, parents))
+      this.deliverAfter(runs, parent)
+  }
+
+  /** Whether a message is a parent with a child in flight. */
+  hasRunningChildren(sequence: number): boolean {
+    if (!this.families.isParent(sequence)) return false
+    for (let child = firstOfFamily(this.part.log, sequence); child < sequence; child++)
+      if (this.isRunning(child)) return true
+    return false
   }
 
   // ---- Opening --------------------------------------------------------------------------------------------------
@@ -542,11 +562,12 @@ export class PendingIds {
     return next
   }
 
-  /** Removes the orphans among the messages just read, and makes parents wait for their retried children. */
+  /** Removes the orphans among the messages just read, and makes families wait for the runs that they must follow. */
   #completeFamilies(read: Range): void {
     const orphans = this.families.takeOrphans()
     if (orphans.length > 0) this.drop(orphans, this.part.log, read, 'cancelled')
     this.families.linkReturned()
+    this.awaitStoppedChildren()
   }
 
   #repeatPromotions(): void {

@@ -2,6 +2,7 @@
 // See docs/dev/children.md#opening-a-log.
 
 import {
+  type ChannelName,
   CHILD_HEADER,
   CHILDREN_HEADER,
   HeaderFinder,
@@ -9,6 +10,7 @@ import {
   readSequence,
 } from '@tsq/protocol'
 
+import type { ChildRetries } from '../channel/host.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
 import { findOne } from '../log/reading/log-reader.ts'
 import { childCountOf, dueMsOfParent } from '../log/parents.ts'
@@ -24,15 +26,28 @@ interface Link {
   readonly count: number
 }
 
+/** The retry or rerun of a child, for the channel that `marker` names. */
+interface Retry extends Link {
+  readonly sequence: number
+  readonly marker: number
+}
+
+const NO_PARENTS: readonly number[] = []
+
 /** Nothing here is saved: `PendingIds` shows it every message when the log is opened or replayed. */
 export class StoredFamilies {
   /** The parents that may be pending. */
   readonly #parents = new SequenceSet()
-  /** The retries and reruns of parents that may be pending. */
-  readonly #repeated = new SequenceSet()
+  /** The parents that were stored or read since the last {@link takeNewParents}. */
+  #newParents: number[] = []
+  /** The retries and reruns of parents that may be pending, each with the parent's first message. */
+  readonly #repeated = new Map<number, number>()
+  /** The retries of children that may be pending, by the parent's first message and then by their own. */
+  readonly #retries = new Map<number, Map<number, Retry>>()
   /** The children that were read since the last {@link takeOrphans}, by the text of their link. */
   readonly #children = new Map<string, Link & { readonly sequences: number[] }>()
-  #returned: (Link & { readonly sequence: number; readonly marker: number })[] = []
+  /** The retries that were read since the last {@link linkReturned}. */
+  #returned: Retry[] = []
   #oldest: { readonly parent: number; readonly addedMs: number } | undefined
   readonly #part: PartState
   readonly #isPending: (sequence: number) => boolean
@@ -45,17 +60,31 @@ export class StoredFamilies {
   /** Whether a parent has not ended, in its first run or a later one. */
   get hasPendingParent(): boolean {
     this.sweep()
-    return this.#parents.count + this.#repeated.count > 0
+    return this.#parents.count + this.#repeated.size > 0
   }
 
-  /** Forgets the oldest parents that have ended. */
+  /** Whether a pending message is a parent in its first run. */
+  isParent(sequence: number): boolean {
+    return this.#parents.has(sequence)
+  }
+
+  /** Forgets the oldest parents and retries that have ended. */
   sweep(): void {
-    this.#sweep(this.#parents)
-    this.#sweep(this.#repeated)
+    const parents = this.#parents
+    while (parents.count > 0 && !this.#isPending(parents.next())) parents.delete(parents.next())
+    this.#sweepOldest(this.#repeated)
+    for (const [parent, retries] of this.#retries) {
+      this.#sweepOldest(retries)
+      if (retries.size > 0) break
+      this.#retries.delete(parent)
+    }
   }
 
-  #sweep(parents: SequenceSet): void {
-    while (parents.count > 0 && !this.#isPending(parents.next())) parents.delete(parents.next())
+  #sweepOldest(bySequence: Map<number, unknown>): void {
+    for (const sequence of bySequence.keys()) {
+      if (this.#isPending(sequence)) return
+      bySequence.delete(sequence)
+    }
   }
 
   /**
@@ -64,7 +93,7 @@ export class StoredFamilies {
    */
   oldestParentMs(): number {
     this.sweep()
-    if (this.#repeated.count > 0) return 0
+    if (this.#repeated.size > 0) return 0
     const parent = this.#parents.next()
     if (parent >= this.#part.log.committedSequence) return Infinity
     if (this.#oldest?.parent === parent) return this.#oldest.addedMs
@@ -76,7 +105,20 @@ export class StoredFamilies {
   addParent(sequence: number): void {
     // An idle topic is swept, and a busy one forgets its former parents here.
     this.sweep()
+    this.#noteParent(sequence)
+  }
+
+  #noteParent(sequence: number): void {
     this.#parents.add(sequence)
+    this.#newParents.push(sequence)
+  }
+
+  /** Hot: runs for every commit. */
+  takeNewParents(): readonly number[] {
+    const parents = this.#newParents
+    if (parents.length === 0) return NO_PARENTS
+    this.#newParents = []
+    return parents
   }
 
   /**
@@ -84,9 +126,9 @@ export class StoredFamilies {
    * {@link takeOrphans} and {@link linkReturned} do the rest.
    */
   read(sequence: number, source: Buffer, headers: number, body: number, dueMs: number): void {
-    if (childCountOf(dueMs) !== undefined && this.#isPending(sequence)) this.#parents.add(sequence)
+    if (childCountOf(dueMs) !== undefined && this.#isPending(sequence)) this.#noteParent(sequence)
     if (dueMs < 0 && headers < body && CHILDREN.find(source, headers, body))
-      this.#repeated.add(sequence)
+      this.#repeated.set(sequence, this.#firstMessageOf(sequence, source))
     if (headers === body || !CHILD.find(source, headers, body) || !this.#isPending(sequence)) return
     const text = source.toString('latin1', CHILD.start, CHILD.end)
     const known = this.#children.get(text)
@@ -99,6 +141,33 @@ export class StoredFamilies {
     else if (sequence >= parent || sequence < parent - count) return
     else if (known !== undefined) known.sequences.push(sequence)
     else this.#children.set(text, { parent, count, sequences: [sequence] })
+  }
+
+  /** For a parent whose header was just found in `source`. It is 0 if the first message is in another log. */
+  #firstMessageOf(repeated: number, source: Buffer): number {
+    const link = parseFamilyLink(source.toString('latin1', CHILDREN.start, CHILDREN.end))
+    if (link === undefined) return 0
+    const first = readSequence(source, CHILDREN.start, this.#part.idPrefixes, repeated)
+    return first > 0 ? first + link.count : 0
+  }
+
+  /**
+   * The retries of a parent's children that a channel has pending; undefined if there is none.
+   *
+   * @param parent its first message, or a retry or rerun of that.
+   */
+  childRetriesOf(parent: number, channel: ChannelName): ChildRetries | undefined {
+    const retries = this.#retries.get(this.#repeated.get(parent) ?? parent)
+    const admin = retries && this.#part.channels.get(channel)?.admin
+    if (retries === undefined || admin === undefined) return undefined
+    const own = singleChannelMarkerOf(channel)
+    const pending = [...retries.values()].filter(
+      ({ sequence, marker }) =>
+        !isForAnother(marker, own) && this.#isPending(sequence) && admin.isPending(sequence),
+    )
+    return (
+      pending[0] && { pending: pending.map(({ sequence }) => sequence), total: pending[0].count }
+    )
   }
 
   /**
@@ -124,6 +193,11 @@ export class StoredFamilies {
     if (this.#returned.length === 0) return
     const returned = this.#returned
     this.#returned = []
+    for (const retry of returned) {
+      if (retry.parent <= 0) continue
+      const retries = this.#retries.get(retry.parent) ?? new Map<number, Retry>()
+      this.#retries.set(retry.parent, retries.set(retry.sequence, retry))
+    }
     for (const channel of this.#part.channels.values()) {
       const own = singleChannelMarkerOf(channel.name)
       for (const { parent, sequence, marker } of returned)

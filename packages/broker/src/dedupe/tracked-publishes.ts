@@ -38,6 +38,8 @@ export const WANTS_RESULT = 4
  * The message belongs to another partition, and is stored here only if this partition has its id.
  */
 export const IS_PROBE = 8
+/** The message replaces a job that is running, or whose children are. */
+export const FOLLOWS_RUN = 16
 
 /** What `publish` returns for a probe whose id is not in this log. */
 export const NOT_HERE = -1
@@ -320,7 +322,15 @@ export class TrackedPublishes {
     if (action === 'cancel') return intake.storeCancellation(message, 0, message.length, flags)
     // Give the message a delay, because a channel can postpone only deferred messages.
     const waitMs = this.#runs.length > 0 ? Math.max(delayMs, 1) : delayMs
-    return intake.store(message, 0, message.length, waitMs, flags)
+    const followsRun =
+      this.#runs.length > 0 || (isNamed && this.pending.hasRunningChildren(earlier))
+    return intake.store(
+      message,
+      0,
+      message.length,
+      waitMs,
+      followsRun ? flags | FOLLOWS_RUN : flags,
+    )
   }
 
   #noteCancellation(sequence: number, source: Buffer, headers: number, body: number): void {
@@ -489,11 +499,16 @@ export class TrackedPublishes {
     if (freed.length > 0) moves.whenSynced(() => removals.free(freed.map((one) => [one, one + 1])))
   }
 
-  /** Removes the messages that this turn has superseded. Runs after the write and before any delivery. */
+  /** Runs after the write and before any delivery. */
   committed(): void {
     if (this.#unsent.length > 0) this.#recordUnsent()
     if (this.#withheld.length > 0) this.#listFreedIds()
-    if (this.#uncommitted.length === 0) return
+    if (this.#uncommitted.length > 0) this.#removeSuperseded()
+    this.pending.awaitStoppedChildren()
+  }
+
+  /** Removes the messages that this turn has superseded. */
+  #removeSuperseded(): void {
     const { pending } = this
     const all = this.#uncommitted
     const first = all[0]!.sequence

@@ -1,6 +1,12 @@
-import { type ChannelName, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
+import {
+  type ChannelName,
+  CHILDREN_HEADER,
+  HeaderFinder,
+  HEADERS_LENGTH_BYTES,
+  parseFamilyLink,
+} from '@tsq/protocol'
 
-import { messageOfRecord } from '../channel/finished/format.ts'
+import { messageOfRecord, RECORD_ENDING } from '../channel/finished/format.ts'
 import { ReturnTargets } from '../dead/return-targets.ts'
 import { callKeyOf } from '../dedupe/call-keys.ts'
 import { publishIdFinder } from '../kept/kept-index.ts'
@@ -9,6 +15,16 @@ import type { KeptEntry } from '../peek/kept.ts'
 import { checkRoomToReturn } from '../publishing/max-depth.ts'
 import { isSufficient, recordChange } from '../topic/part/recording.ts'
 import type { Topic } from '../topic/topic.ts'
+
+const CHILDREN = new HeaderFinder(CHILDREN_HEADER, { isRare: true })
+
+/** Whether a record is that of a cancelled or replaced parent, which has taken its children with it. */
+export function hasLostChildren({ frame: { bytes, start } }: KeptEntry): boolean {
+  const textOf = (header: HeaderFinder): string =>
+    header.findInFrame(bytes, start) ? bytes.toString('latin1', header.start, header.end) : ''
+  const count = parseFamilyLink(textOf(CHILDREN))?.count ?? 0
+  return count > 0 && ['cancelled', 'replaced'].includes(textOf(RECORD_ENDING))
+}
 
 /**
  * Publishes the message of a record again, to one channel, unless a message with its publish id is

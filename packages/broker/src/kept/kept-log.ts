@@ -20,7 +20,7 @@ const MAX_UNCHECKED = 1_000_000
 /** Every save writes all ranges of outdated entries, so more than this many are saved less often. */
 const SAVED_RANGES_PER_SECOND = 5_000
 /** So that a series of deaths causes few writes. */
-const FAMILY_SAVE_MS = 3_600_000
+const DEAD_PARENT_SAVE_MS = 3_600_000
 const REREAD_MS = 4_000
 const WARN_INTERVAL_MS = 60_000
 
@@ -35,8 +35,8 @@ interface KeptPart extends PartState, Pick<CompactedPart, 'saver' | 'deleteUnnee
 export class KeptLog {
   /** Some records were given up until this time, in Unix ms; 0 if none was. */
   missingUntilMs: number
-  /** For dead letters: when a parent or a child has last died, in Unix ms and up to an hour late; 0 if none has. */
-  familyDiedMs: number
+  /** For dead letters: when a parent has last died, in Unix ms and up to an hour late; 0 if none has. */
+  parentDiedMs: number
   readonly needed: NeededRecords
   readonly #part: KeptPart
   readonly #clock: Clock
@@ -66,7 +66,7 @@ export class KeptLog {
     for (const [from, to] of stored.outdated ?? []) this.#outdated.addRange(from, to)
     this.#keptForMs = stored.keptForMs
     this.missingUntilMs = stored.missingUntilMs ?? 0
-    this.familyDiedMs = stored.familyDiedMs ?? 0
+    this.parentDiedMs = stored.parentDiedMs ?? 0
   }
 
   get channel(): ChannelLog | undefined {
@@ -90,7 +90,7 @@ export class KeptLog {
     return {
       ...(outdated.length > 0 && { outdated }),
       ...(this.#keptForMs !== undefined && { keptForMs: this.#keptForMs }),
-      ...(this.familyDiedMs > 0 && { familyDiedMs: this.familyDiedMs }),
+      ...(this.parentDiedMs > 0 && { parentDiedMs: this.parentDiedMs }),
       ...(this.missingUntilMs > 0 && { missingUntilMs: this.missingUntilMs }),
     }
   }
@@ -208,11 +208,16 @@ export class KeptLog {
   }
 
   /** Notes a dead letter whose job will need the records of other jobs if it is retried. */
-  noteDeathInFamily(): void {
+  noteDeadParent(): void {
     const nowMs = this.#clock.wallMs()
-    if (nowMs <= this.familyDiedMs) return
-    this.familyDiedMs = Math.ceil(nowMs) + FAMILY_SAVE_MS
+    if (nowMs <= this.parentDiedMs) return
+    this.parentDiedMs = Math.ceil(nowMs) + DEAD_PARENT_SAVE_MS
     this.#save()
+  }
+
+  /** Whether the dead letters may include a parent that has died after this time, in Unix ms. */
+  mayHaveParentSince(timeMs: number): boolean {
+    return this.parentDiedMs > timeMs && this.count > 0
   }
 
   /** Saves the latest gap and the outdated entries without waiting for a checkpoint. */

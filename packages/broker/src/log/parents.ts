@@ -3,17 +3,9 @@
 // So every channel that receives the parent learns of its children without reading a header, and a
 // release that knows no children never runs the parent too early. See docs/dev/children.md.
 
-import {
-  CHILD_HEADER,
-  CHILDREN_HEADER,
-  HeaderFinder,
-  HEADERS_LENGTH_BYTES,
-  MAX_CHILDREN,
-} from '@tsq/protocol'
+import { CHILDREN_HEADER, HeaderFinder, HEADERS_LENGTH_BYTES, MAX_CHILDREN } from '@tsq/protocol'
 
-const LINKS = [CHILD_HEADER, CHILDREN_HEADER].map(
-  (name) => new HeaderFinder(name, { isRare: true }),
-)
+const CHILDREN = new HeaderFinder(CHILDREN_HEADER, { isRare: true })
 
 /** The due time of a parent without children, in Unix ms. It is part of the format on disk. */
 export const PARENT_DUE_MS = 2 ** 47
@@ -33,8 +25,8 @@ export function isParentTime(timeMs: number): boolean {
   return timeMs > PARENT_DUE_MS / 2
 }
 
-/** Whether a message is a stored parent or child. It has headers: length(uint16) JSON body. */
-export function isInFamily(message: Buffer): boolean {
+/** Whether a message is a stored parent. It has headers: length(uint16) JSON body. */
+export function isParent(message: Buffer): boolean {
   const body = HEADERS_LENGTH_BYTES + message.readUInt16BE(0)
-  return LINKS.some((link) => link.find(message, HEADERS_LENGTH_BYTES, body))
+  return CHILDREN.find(message, HEADERS_LENGTH_BYTES, body)
 }

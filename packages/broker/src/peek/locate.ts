@@ -105,6 +105,19 @@ function withRuns(
 
 /** @param laterMs the due time in the log, if it has not come yet. */
 export function whereabouts(
+  view: ChannelView,
+  sequence: number,
+  laterMs: number | undefined,
+): Whereabouts {
+  const found = stateIn(view, sequence, laterMs)
+  // A parent that no longer waits, or that runs again, may have children that are being retried.
+  const retries = found.children === undefined ? view.childRetriesOf(sequence) : undefined
+  if (retries === undefined) return found
+  const { total, pending } = retries
+  return { ...found, children: { total, ended: Math.max(total - pending.length, 0) } }
+}
+
+function stateIn(
   { window, deferral, dueTimes, messages, retries, families }: ChannelView,
   sequence: number,
   laterMs: number | undefined,

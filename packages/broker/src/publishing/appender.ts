@@ -21,7 +21,8 @@ import {
   type NumberedBatch,
 } from '../dedupe/numbered-batch.ts'
 import type { TrackedPart } from '../dedupe/pending-ids.ts'
-import { HAS_HEADERS, IS_CONTINUED } from '../dedupe/tracked-publishes.ts'
+import { followsStoppedChildren } from '../dedupe/stopped-children.ts'
+import { FOLLOWS_RUN, HAS_HEADERS, IS_CONTINUED } from '../dedupe/tracked-publishes.ts'
 import { delayOf } from '../base/delay.ts'
 import { dueMsOf } from './due-time.ts'
 import { isFamily, membersOf } from './family.ts'
@@ -92,7 +93,7 @@ export abstract class Appender {
     if (this.#topic.hasMaxDepth && !isContinued)
       this.refuseIf(this.fullFilters()?.refusalOf(source, start, end, (flags & HAS_HEADERS) !== 0))
     if ((flags & HAS_HEADERS) !== 0 && isFamily(source, start))
-      return this.#storeFamily(source, start, end, isContinued)
+      return this.#storeFamily(source, start, end, flags)
     if (delayMs > 0 && !isContinued) this.admitDeferred()
     this.open(isContinued ? 0 : 1, this.#host.refusal)
     this.takeSpace(1, end - start, isContinued)
@@ -104,11 +105,15 @@ export abstract class Appender {
   }
 
   /** Appends all children and then their parent, or nothing. Returns the parent's sequence number. */
-  #storeFamily(source: Buffer, start: number, end: number, isContinued: boolean): number {
+  #storeFamily(source: Buffer, start: number, end: number, flags: number): number {
     const { log } = this.#topic
+    const isContinued = (flags & IS_CONTINUED) !== 0
     const first = log.endSequence
     const nowMs = this.#host.clock.wallMs()
-    const members = membersOf(source, start, end, nowMs, (index) => this.idOf(first + index))
+    // A channel can postpone only deferred messages.
+    const waits = (flags & FOLLOWS_RUN) !== 0 || followsStoppedChildren(this.#topic, source, start)
+    const idAt = (index: number): string => this.idOf(first + index)
+    const members = membersOf(source, start, end, nowMs, waits ? 1 : 0, idAt)
     const bytes = members.reduce((sum, { message }) => sum + message.length + 1, 0)
     if (!isContinued) this.admitDeferred()
     this.open(isContinued ? 0 : members.length, this.#host.refusal)

@@ -37,6 +37,7 @@ export function isFamily(source: Buffer, start: number): boolean {
 /**
  * The children in their order, followed by their parent.
  *
+ * @param minDelayMs the least delay of a child.
  * @param idAt returns the message id that the member with this index will get.
  * @throws {PublishFailure} if the message is invalid.
  */
@@ -45,6 +46,7 @@ export function membersOf(
   start: number,
   end: number,
   nowMs: number,
+  minDelayMs: number,
   idAt: (index: number) => string,
 ): FamilyMember[] {
   const json = start + HEADERS_LENGTH_BYTES
@@ -60,7 +62,8 @@ export function membersOf(
   if (own.has('##key')) inherited.push(['##key', own.get('##key')!])
   let last: { readonly given: string; readonly headers: Buffer } | undefined
   const members = family.children.map((child): FamilyMember => {
-    const { headers_json: given = '{}', delay_ms: delayMs = 0 } = child
+    const given = child.headers_json ?? '{}'
+    const delayMs = Math.max(child.delay_ms ?? 0, minDelayMs)
     if (last?.given !== given) {
       const bytes = Buffer.from(given)
       const headers = jsonOf(new Map([...inherited, ...headerEntries(bytes, 0, bytes.length)]))

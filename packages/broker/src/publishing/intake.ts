@@ -7,6 +7,7 @@ import {
   readUint32,
 } from '@tsq/protocol'
 
+import type { ChildRetries } from '../channel/host.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { Holes } from '../log/holes.ts'
 import { FOR_PUBLISH, FOR_RETURN } from '../compaction/disk-reserve.ts'
@@ -503,6 +504,11 @@ export class Intake extends Appender {
     this.#remember(sequence, message, hasHeaders)
     if (hasHeaders) this.tracked?.pending.returned(sequence, message, dueMs)
     return sequence
+  }
+
+  /** See `StoredFamilies.childRetriesOf`. */
+  childRetriesOf(parent: number, channel: ChannelName): ChildRetries | undefined {
+    return this.tracked?.pending.families.childRetriesOf(parent, channel)
   }
 
   protected storedParent(sequence: number): void {

@@ -72,8 +72,8 @@ export interface TopicState {
   readonly keptForMs?: number | undefined
   /** For finished records: some were given up until this time, in Unix ms. */
   readonly missingUntilMs?: number | undefined
-  /** For dead letters: about when a parent or a child has last died, in Unix ms. */
-  readonly familyDiedMs?: number | undefined
+  /** For dead letters: about when a parent has last died, in Unix ms. */
+  readonly parentDiedMs?: number | undefined
   /** Set in a log and in its copy, while only the catalog can tell which of them continues. */
   readonly conversion?: ConversionMark | undefined
   /** How often all messages have moved into a shard. Each time, the log has taken another id prefix. */
@@ -169,7 +169,7 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(isStoredRemovals(known?.removals) ? { removals: known.removals } : {}),
     ...(known?.outdated && isListOf(known.outdated, isRange) ? { outdated: known.outdated } : {}),
     ...(isCount(known?.keptForMs) ? { keptForMs: known.keptForMs } : {}),
-    ...(isCount(known?.familyDiedMs) ? { familyDiedMs: known.familyDiedMs } : {}),
+    ...(isCount(known?.parentDiedMs) ? { parentDiedMs: known.parentDiedMs } : {}),
     ...(isCount(known?.missingUntilMs) ? { missingUntilMs: known.missingUntilMs } : {}),
     ...(isConversionMark(known?.conversion) ? { conversion: known.conversion } : {}),
     ...(isCount(known?.timesMoved) ? { timesMoved: known.timesMoved } : {}),

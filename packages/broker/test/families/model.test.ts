@@ -112,6 +112,13 @@ class Model {
       assert.equal(family.state, 'pending', `${body} is delivered`)
       if (body === family.body) assert.deepEqual([...family.left], [], `${body} is early`)
       else assert.ok(family.left.has(body), `${body} is delivered again`)
+      const isEarlier = (one: Delivery) =>
+        one.body[0] === body[0] && this.#byBody.get(one.body) !== family
+      assert.equal(
+        this.#running.find(isEarlier)?.body,
+        undefined,
+        `${body} runs beside its id's earlier job`,
+      )
       this.#running.push(delivery)
     }
     for (const [id, { state, total, left }] of this.#byId) {

@@ -3,7 +3,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { createTestJob, type EndedChild, NamedQueue } from '../../src/index.ts'
+import { z } from 'zod'
+
+import {
+  type AddOptions,
+  createTestJob,
+  type EndedChild,
+  NamedQueue,
+  type Queue,
+} from '../../src/index.ts'
 import { gate, setUp } from './set-up.ts'
 
 const KEEPS = { keepResults: true, attempts: 1 }
@@ -246,6 +254,119 @@ test('cancelling a parent cancels its children, and stops those that run', async
   assert.equal(await queue.cancel('doc'), 'cancelled')
   for (const id of ids) await assert.rejects(queue.result(id), { reason: 'cancelled' })
 })
+
+const familyOf = (data: string) => ({
+  id: 'doc',
+  name: 'merge',
+  children: [1, 2].map(() => ({ name: 'page', data })),
+})
+
+const RESTARTS = {
+  'a cancellation and an add': async (queue: Queue, options: AddOptions) => {
+    await queue.cancel('doc', { running: true })
+    await queue.add('new', { ...options, reuseId: true })
+  },
+  'a replacement': (queue: Queue, options: AddOptions) =>
+    queue.add('new', { ...options, replace: 'after' }),
+}
+
+for (const [how, restart] of Object.entries(RESTARTS)) {
+  for (const [running, count] of [
+    ['page', 2],
+    ['merge', 1],
+  ] as const) {
+    test(`after ${how}, the new children wait for each old ${running} that runs`, async (t) => {
+      const { open, broker } = await setUp(t)
+      const queue = open(KEEPS)
+      await queue.add('old', familyOf('old'))
+      const [allRun, ends] = [gate(), [] as (() => void)[]]
+      const started: unknown[] = []
+      queue.work(
+        async ({ name, data }) => {
+          if (data === 'new') started.push(name)
+          if (data !== 'old' || name !== running) return
+          await new Promise<void>((end) => ends.push(end) === count && allRun.open())
+        },
+        { concurrency: 5 },
+      )
+      await allRun.opened
+      await restart(queue, familyOf('new'))
+      for (const end of ends) {
+        await broker.advance(12_000, { waitMs: 0 })
+        assert.deepEqual(started, [])
+        end()
+      }
+      await queue.result('doc')
+      assert.deepEqual(started, ['page', 'page', 'merge'])
+    })
+  }
+}
+
+test('a parent that runs again shows the retries of its children, and cancels them', async (t) => {
+  const queue = (await setUp(t)).open(KEEPS)
+  await queue.add({}, { id: 'doc', name: 'merge', children: pages(3) })
+  const ids = (await queue.list({ name: 'page' })).jobs.map(({ id }) => id).slice(1)
+  queue.work(() => Promise.reject(new Error('down')))
+  await assert.rejects(queue.result('doc'), { reason: 'dead' })
+  await queue.pause()
+  for (const one of [ids[0]!, 'doc', ids[1]!]) assert.equal(await queue.retry(one), 'retried')
+  for (const parent of [await queue.find('doc'), (await queue.list({ name: 'merge' })).jobs[0]])
+    assert.deepEqual(parent!.children, { total: 3, ended: 1 })
+  assert.equal(await queue.cancel('doc'), 'cancelled')
+  for (const id of ids) await assert.rejects(queue.result(id), { reason: 'cancelled' })
+})
+
+test('a cancelled parent is not run again without its children', async (t) => {
+  const queue = (await setUp(t)).open(KEEPS)
+  await queue.add({}, { id: 'doc', children: pages(2) })
+  await queue.add({}, { id: 'empty', children: [] })
+  for (const id of ['doc', 'empty']) await queue.cancel(id)
+  await assert.rejects(queue.rerun('doc'), /CHILDREN_CANCELLED.*add it again/)
+  assert.equal(await queue.rerun('empty'), 'added')
+  assert.deepEqual(
+    (await queue.list()).jobs.map(({ id }) => id),
+    ['empty'],
+  )
+})
+
+test("a job that is given a child's id is not taken for that child", async (t) => {
+  const queue = (await setUp(t)).open(KEEPS)
+  await queue.add({}, { id: 'doc', name: 'merge', children: pages(1) })
+  queue.work({
+    page: ({ id }) => queue.add({}, { id, name: 'thumbnail' }).then(() => 'text'),
+    thumbnail: () => 'picture',
+    merge: async (job) => (await job.children()).map(outcomeOf),
+  })
+  assert.deepEqual(await queue.result('doc'), ['text'])
+})
+
+test("resultSchema checks a parent's result, and not those of its children", async (t) => {
+  const { open } = await setUp(t)
+  const queue = open({ ...KEEPS, resultSchema: z.array(z.string()) })
+  for (const id of ['doc', 'wrong']) await queue.add(id, { id, name: 'merge', children: pages(1) })
+  queue.work({
+    page: () => 'text',
+    merge: async (job) => (job.data === 'doc' ? (await job.children()).map(outcomeOf) : 7),
+  })
+  assert.deepEqual(await queue.result('doc'), ['text'])
+  await assert.rejects(queue.result('wrong'), { reason: 'invalid_result' })
+})
+
+for (const dying of ['page', 'merge']) {
+  test(`a dead ${dying} keeps other jobs' records only while a parent is dead`, async (t) => {
+    const { open, broker } = await setUp(t)
+    const queue = open({ ...KEEPS, keepFinished: '1m' })
+    queue.work(({ name }) => (name === dying ? Promise.reject(new Error('down')) : 'done'))
+    await queue.add({}, { id: 'doc', name: 'merge', children: pages(1) })
+    await Promise.allSettled([queue.result('doc')])
+    await queue.result((await queue.add({}, { name: 'other' })).id)
+    await broker.advance(600_000)
+    assert.equal((await queue.counts()).finished, dying === 'merge' ? 2 : 0)
+    await queue.drop('doc')
+    await broker.advance(600_000)
+    assert.equal((await queue.counts()).finished, 0)
+  })
+}
 
 test('a cancelled child has ended, and a replacement of the parent takes its place', async (t) => {
   const queue = (await setUp(t)).open(KEEPS)

@@ -13,7 +13,7 @@ import type { Owner } from '../consumers/subscriber.ts'
 import type { Moves, SuccessorLog } from '../../storage/moves.ts'
 import type { PartTraits } from '../../storage/part-kind.ts'
 import { type ErrorText, ErrorTexts } from './error-texts.ts'
-import { isInFamily } from '../../log/parents.ts'
+import { isParent } from '../../log/parents.ts'
 import { encodeDeadLetter } from './format.ts'
 import type { Settler } from '../responses/settler.ts'
 import type { Chunk } from '../../log/memory/chunk.ts'
@@ -41,7 +41,7 @@ export interface DeadLetterTopic {
   readonly endSequence: number
   readonly log: SuccessorLog
   readonly pins: Set<Pin>
-  readonly kept: { markOutdated(sequence: number): void; noteDeathInFamily(): void } | undefined
+  readonly kept: { markOutdated(sequence: number): void; noteDeadParent(): void } | undefined
   readonly intake: {
     publishDeadLetter(letter: Buffer): void
     awaitAck(waiter: AckWaiter): void
@@ -260,7 +260,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
       const number = topic.endSequence
       topic.intake.publishDeadLetter(letter)
       if (isOutdated) topic.kept?.markOutdated(number)
-      if (isInFamily(letter)) topic.kept?.noteDeathInFamily()
+      if (isParent(letter)) topic.kept?.noteDeadParent()
       this.#pin.from = Math.min(this.#pin.from, number)
       this.#unsaved += 1
       bytes += letter.length

@@ -2,6 +2,7 @@ import type { Clock } from '../../time/clock.ts'
 import type { ChannelHistory } from './channel-history.ts'
 import type { FoundFrame } from '../../log/reading/found-frame.ts'
 import type { Expiry } from '../delivery/expiry.ts'
+import type { ChildRetries } from '../host.ts'
 import type { Outcome } from '../messages.ts'
 import type { Backlog } from '../sizes/backlog.ts'
 import type { ChannelState } from '../state.ts'
@@ -21,6 +22,7 @@ interface MovedChannel {
   readonly pendingCount: number
   readonly checkpoints: { markChanged(): void }
   readonly families: Families | undefined
+  childRetriesOf(parent: number): ChildRetries | undefined
   stopRun(sequence: number): void
 }
 
@@ -220,28 +222,38 @@ export class Administration {
     this.#state.counts.cancelled += length
   }
 
-  /** Stops the running children of the waiting parents among some messages, and returns the other pending ones. */
+  /** Stops the running children of the parents among some messages, and returns the other pending ones. */
   #stopChildrenOf(sequences: readonly number[]): number[] {
     this.scanBelow((sequences.at(-1) ?? 0) + 1)
-    const { families } = this.#channel
-    if (families === undefined) return []
-    const children = sequences.flatMap((one) => families.pendingOf(one)).toSorted((a, b) => a - b)
+    const children = sequences.flatMap((one) => this.#childrenOf(one)).toSorted((a, b) => a - b)
     for (const child of children)
       if (this.#state.window.stateOf(child) === IN_FLIGHT) this.#channel.stopRun(child)
     return children.filter((child) => !this.isRunning(child) && child < this.#released)
   }
 
+  /** The pending children of a message that is about to be removed. A running parent is removed only later. */
+  #childrenOf(sequence: number): readonly number[] {
+    const { families } = this.#channel
+    if (waitsForChildren(this.#state.window, sequence)) return families?.pendingOf(sequence) ?? []
+    const retried = this.#channel.childRetriesOf(sequence)?.pending ?? []
+    return retried.length > 0 && this.isPending(sequence) && !this.isRunning(sequence)
+      ? retried
+      : []
+  }
+
   /**
    * If the message `run` is in flight, postpones its deferred replacement until `run` leaves
    * flight. Unless `run` was finished, it is then cancelled.
+   *
+   * @param first the replacement's first child, or else the replacement. Its children wait too.
    */
-  deliverAfter(run: number, successor: number, storedDueMs?: number): void {
+  deliverAfter(run: number, successor: number, first: number, storedDueMs?: number): void {
     const { window, messages } = this.#state
     if (window.stateOf(run) !== IN_FLIGHT) return
     messages.replacedRuns ??= new ReplacedRuns(this.#state, this.#context.clock, (ended) =>
       this.cancel([ended], 'replaced'),
     )
-    messages.replacedRuns.add(run, successor, storedDueMs)
+    messages.replacedRuns.add(run, successor, first, storedDueMs)
   }
 
   /**

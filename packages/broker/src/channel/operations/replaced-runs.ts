@@ -8,14 +8,25 @@ import { DEFERRED, IN_FLIGHT, WAITING } from '../../window/cells.ts'
  */
 const POSTPONE_MS = 5_000
 
+/** A replacement. If it is a parent, its children wait with it. */
+interface Successor {
+  /** The first child, or else the replacement itself. */
+  readonly first: number
+  readonly last: number
+  /** How many runs it waits for. */
+  runCount: number
+}
+
 /**
  * The messages that were replaced while in flight, and the replacements that wait for them. When
  * such a run ends, its message gets no further attempt, and the replacement comes due. Nothing here
  * is saved: `PendingIds` rebuilds it from the log. See docs/dev/jobs.md#replacing-a-job.
  */
 export class ReplacedRuns {
-  readonly #successorOf = new Map<number, number>()
-  /** The replacements that wait, and whether their own delay is over. */
+  readonly #successorOf = new Map<number, Successor>()
+  /** By the sequence number of the replacement. */
+  readonly #successors = new Map<number, Successor>()
+  /** The messages that wait, and whether their own delay is over. */
   readonly #isDue = new Map<number, boolean>()
   /** The runs that have left flight since the last turn. */
   #ended: number[] = []
@@ -33,19 +44,41 @@ export class ReplacedRuns {
   /**
    * @param run is in flight.
    * @param successor is deferred, or has come due before a restart.
+   * @param first the successor's first child, or else the successor.
    * @param storedDueMs when a log is opened: the due time that the successor was published with.
    */
-  add(run: number, successor: number, storedDueMs?: number): void {
+  add(run: number, successor: number, first: number, storedDueMs?: number): void {
+    this.#forget(run)
+    const waiting = this.#successors.get(successor) ?? this.#hold(first, successor, storedDueMs)
+    waiting.runCount += 1
+    this.#successorOf.set(run, waiting)
+  }
+
+  #hold(first: number, last: number, storedDueMs: number | undefined): Successor {
     const { window, redelivery } = this.#state
-    this.#isDue.delete(this.#successorOf.get(run) ?? 0)
-    this.#successorOf.set(run, successor)
-    this.#isDue.set(
-      successor,
-      storedDueMs !== undefined && this.#wasPostponed(successor, storedDueMs),
-    )
-    if (window.stateOf(successor) !== WAITING) return
-    this.postpones(successor)
-    redelivery.drop()
+    for (let child = first; child < last; child++) this.#isDue.set(child, false)
+    this.#isDue.set(last, storedDueMs !== undefined && this.#wasPostponed(last, storedDueMs))
+    let hasWaiting = false
+    for (let one = first; one <= last; one++)
+      if (window.stateOf(one) === WAITING) hasWaiting = this.postpones(one)
+    if (hasWaiting) redelivery.drop()
+    const successor = { first, last, runCount: 0 }
+    this.#successors.set(last, successor)
+    return successor
+  }
+
+  /** Returns the messages that have waited only for this run, and whose own delay is over. */
+  #forget(run: number): number[] {
+    const successor = this.#successorOf.get(run)
+    const due: number[] = []
+    this.#successorOf.delete(run)
+    if (successor === undefined || --successor.runCount > 0) return due
+    this.#successors.delete(successor.last)
+    for (let one = successor.first; one <= successor.last; one++) {
+      if (this.#isDue.get(one) === true) due.push(one)
+      this.#isDue.delete(one)
+    }
+    return due
   }
 
   /**
@@ -82,13 +115,10 @@ export class ReplacedRuns {
     if (this.#ended.length === 0) return
     const { window, messages } = this.#state
     for (const run of this.#ended.splice(0)) {
-      const successor = this.#successorOf.get(run)
-      if (successor === undefined || window.stateOf(run) === IN_FLIGHT) continue
+      if (!this.#successorOf.has(run) || window.stateOf(run) === IN_FLIGHT) continue
       this.#cancel(run)
-      if (this.#isDue.get(successor) === true && window.stateOf(successor) === DEFERRED)
-        messages.defer(successor, this.#clock.now())
-      this.#successorOf.delete(run)
-      this.#isDue.delete(successor)
+      for (const one of this.#forget(run))
+        if (window.stateOf(one) === DEFERRED) messages.defer(one, this.#clock.now())
     }
     if (this.#successorOf.size === 0) messages.replacedRuns = undefined
   }

@@ -8,7 +8,7 @@ import type { PartHost } from '../part-host.ts'
 import type { PartCore } from './core.ts'
 import { deadTopicName } from '../../base/dead-letter-names.ts'
 
-/** How long an operator has to retry a dead parent or child, before the results of the other children expire. */
+/** How long an operator has to retry a dead parent, before the results of its children expire. */
 const REPAIR_MS = 7 * 24 * 3_600_000
 
 /** The log that takes a channel's finished records; undefined while it cannot be written. */
@@ -61,7 +61,7 @@ export function recordsNeededFromMs({ name }: PartCore, host: PartHost): number 
 }
 
 /**
- * Like {@link recordsNeededFromMs}, but also for a parent that has died, or whose child has. Its retry
+ * Like {@link recordsNeededFromMs}, but also for a parent that may be among the dead letters. Its retry
  * reads the same records. Only the limit on their age respects that.
  */
 export function recordsWantedFromMs(part: PartCore, host: PartHost): number {
@@ -71,7 +71,7 @@ export function recordsWantedFromMs(part: PartCore, host: PartHost): number {
   for (const channel of source?.channels.keys() ?? []) {
     if (recordTopicName(source!.name, channel) !== part.name) continue
     const dead = deadTopicName(source!.name, channel) ?? ''
-    const hasDeath = host.partsOf(dead)?.some(({ kept }) => (kept?.familyDiedMs ?? 0) > fromMs)
+    const hasDeath = host.partsOf(dead)?.some(({ kept }) => kept?.mayHaveParentSince(fromMs))
     if (hasDeath === true || host.isUnopened?.(dead) === true) return Math.min(neededMs, fromMs)
   }
   return neededMs

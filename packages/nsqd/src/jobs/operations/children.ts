@@ -56,9 +56,11 @@ function* childrenInSteps(host: JobHost, topic: Topic, call: ChildrenCall): Step
   const end = Math.min(link?.count ?? 0, at + limit)
   for (let characters = 0; at < end && characters < MAX_PAGE_CHARACTERS; at++) {
     const childId = idAfter(link!.id, at)
+    // A child that runs again becomes a new message, which has the first one's id as its publish id.
+    // Any other job may have been given that id too, but has no parent.
+    const again = yield* viewOf(host, topic, { publishId: childId }, shown)
     const job =
-      // A child that runs again becomes a new message, which has the first one's id as its publish id.
-      (yield* viewOf(host, topic, { publishId: childId }, shown)) ??
+      (again?.parent === undefined ? undefined : again) ??
       (mayBePending ? undefined : yield* completed(host, topic, childId, shown)) ??
       (yield* viewOf(host, topic, { messageId: childId }, shown)) ??
       ({ id: childId, message_id: childId, state: 'finished', outcome: 'unknown' } as const)

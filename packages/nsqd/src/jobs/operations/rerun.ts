@@ -1,4 +1,11 @@
-import { findKept, recordsOf, repeatOf, rerunRecord, type Topic } from '@tsq/broker'
+import {
+  findKept,
+  hasLostChildren,
+  recordsOf,
+  repeatOf,
+  rerunRecord,
+  type Topic,
+} from '@tsq/broker'
 import type { ChannelName, JobAnswer } from '@tsq/protocol'
 
 import { CallError } from '../call-error.ts'
@@ -36,7 +43,7 @@ export function idTaken(): CallError {
 /**
  * Delivers the message of a finished record again. Resolves to undefined if there is no such record.
  *
- * @throws {PublishFailure}
+ * @throws {PublishFailure}, or a {@link CallError} for a parent that would find its children cancelled.
  */
 export async function rerunMessage(
   { broker, slicer }: Pick<JobHost, 'broker' | 'slicer'>,
@@ -47,5 +54,9 @@ export async function rerunMessage(
 ): Promise<'added' | 'pending' | undefined> {
   const records = recordsOf(broker, topic, channel)
   const record = records && (await runSteps(slicer, findKept(topic, records, { messageId })))
+  if (record !== undefined && hasLostChildren(record)) {
+    const detail = 'its children were cancelled with the job; add it again, with its children'
+    throw new CallError(409, 'CHILDREN_CANCELLED', detail)
+  }
   return record && rerunRecord(topic, channel, messageId, record, token)
 }

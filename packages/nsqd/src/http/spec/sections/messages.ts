@@ -302,7 +302,11 @@ export const MESSAGES = {
     },
     refuses: 'all',
     returns: ['Rerun'],
-    errors: { 404: `${NO_CHANNEL[404]} MESSAGE_NOT_FOUND`, ...PUBLISH_REFUSED },
+    errors: {
+      404: `${NO_CHANNEL[404]} MESSAGE_NOT_FOUND`,
+      409: 'CHILDREN_CANCELLED',
+      ...PUBLISH_REFUSED,
+    },
   },
   'POST /message/replace': {
     summary: 'Replace the pending message that has a given publish id',
