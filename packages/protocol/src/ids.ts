@@ -137,3 +137,11 @@ export function readSequence(
   }
   return -1
 }
+
+/** The id of the message that follows another in its log at this distance. */
+export function messageIdAfter(first: string, distance: number): string {
+  const id = Buffer.from(first, 'latin1')
+  const prefix = readIdPrefix(id, 0)
+  writeMessageId(id, 0, prefix, readSequenceBits(id, 0, prefix) + distance)
+  return id.toString('latin1', 0, MESSAGE_ID_BYTES)
+}

@@ -42,6 +42,7 @@ export {
   EPOCH_LIMIT,
   idPrefix,
   NODE_ID_LIMIT,
+  messageIdAfter,
   readIdPrefix,
   ID_TAIL_BYTES,
   readIdTail,

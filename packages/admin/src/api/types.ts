@@ -339,7 +339,7 @@ export interface SettledDeadLetters {
   readonly left: number
   /** Set if some were not returned because the channel is at its `max_depth`. */
   readonly isFull?: true
-  /** How many of those that remain were not returned because a pending message has their publish id. */
+  /** How many of those that remain were not returned because a pending message has their publish id, or their job with children was cancelled or added again. */
   readonly idTaken?: number
 }
 

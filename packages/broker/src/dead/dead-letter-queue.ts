@@ -21,6 +21,7 @@ import { readMessage } from '../channel/dead/format.ts'
 import { deadIdOf, type DeadLetterSelector, DeadLetterFilter } from '../peek/filter.ts'
 import { type Dropped, OneDeadLetter, type Retried } from './one-dead-letter.ts'
 import { isIdTaken, ReturnTargets } from './return-targets.ts'
+import { SupersededFamilies } from './superseded-families.ts'
 
 /** How many dead letters are processed per step. */
 const STEP = 512
@@ -43,7 +44,7 @@ export interface Taken {
   readonly last?: string
   /** Set if some were not returned because the channel is at its `max_depth`. */
   readonly full?: true
-  /** How many were not returned because a pending message has their publish id. They do not count as `left`. */
+  /** How many were not returned because a pending message has their publish id, or their family is superseded. They do not count as `left`. */
   readonly idTaken?: number
 }
 
@@ -72,9 +73,16 @@ export class DeadLetterQueue {
   readonly #parts: readonly TopicPart[]
   readonly #run: RunSteps
   readonly #one: OneDeadLetter
+  readonly #dead: Topic
+  readonly #records: (() => Topic | undefined) | undefined
 
-  /** @param dead the dead-letter topic. */
-  constructor(dead: Topic, run: RunSteps) {
+  /**
+   * @param dead the dead-letter topic.
+   * @param records returns the topic with the channel's finished records.
+   */
+  constructor(dead: Topic, run: RunSteps, records?: () => Topic | undefined) {
+    this.#dead = dead
+    this.#records = records
     this.#parts = dead.partsOldestFirst
     this.#run = run
     this.#one = new OneDeadLetter(dead, run)
@@ -152,7 +160,7 @@ export class DeadLetterQueue {
    * would survive a crash. An earlier crash may leave dead letters whose messages were already returned.
    *
    * Those that would make the channel drop messages at `max_depth` are kept. With `track_ids`, so are those whose id
-   * a pending message has, because the two could run at once.
+   * a pending message has, because the two could run at once, and the members of {@link SupersededFamilies}.
    *
    * @param limitBytes no further one is returned once their size has reached this.
    * @throws {PublishFailure} if none could be returned for another reason.
@@ -179,10 +187,17 @@ export class DeadLetterQueue {
       if (drops && error instanceof TopicFull) full.add(intake)
       else failure = error
     }
-    const publish: Take = (letter, { bytes, start, hasHeaders }) => {
+    // Only a queue that keeps results has jobs with children.
+    const superseded = topic.settings.forChannel(channel).keepResults
+      ? new SupersededFamilies(topic, this.#dead, this.#records?.())
+      : undefined
+    if (superseded !== undefined) await this.#run(superseded.prepare())
+    const publish: Take = (letter, frame) => {
+      const { bytes, start, hasHeaders } = frame
       if (letters.length >= limit || takenBytes >= limitBytes || failure !== undefined) return false
       const message = readMessage(bytes, start, hasHeaders)
-      if (isIdTaken(topic, channel, message)) {
+      const place = { part: letter.dead, sequence: letter.sequence }
+      if (isIdTaken(topic, channel, message) || superseded?.has(place, frame) === true) {
         idTaken += 1
         return 'passed'
       }

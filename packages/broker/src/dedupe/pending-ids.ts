@@ -420,8 +420,12 @@ export class PendingIds {
       this.deliverAfter(runs, parent)
   }
 
-  /** Whether a message is a parent with a child in flight. */
+  /** Whether a message is a parent with a child in flight, in its first run or a retry. */
   hasRunningChildren(sequence: number): boolean {
+    for (const name of this.part.channels.keys()) {
+      const retries = this.families.childRetriesOf(sequence, name)
+      if (retries?.pending.some((child) => this.isRunning(child)) === true) return true
+    }
     if (!this.families.isParent(sequence)) return false
     for (let child = firstOfFamily(this.part.log, sequence); child < sequence; child++)
       if (this.isRunning(child)) return true

@@ -4,6 +4,7 @@
 import { HeaderFinder, HEADERS_LENGTH_BYTES, PARENT_HEADER } from '@tsq/protocol'
 
 import { childCountOf } from '../log/parents.ts'
+import { headerTextOf } from '../log/reading/found-frame.ts'
 import { findOne } from '../log/reading/log-reader.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { PartState } from '../part/part-state.ts'
@@ -48,7 +49,5 @@ function stoppedByParentId({ channels, log }: PartState): Map<string | undefined
 
 function headerOf(log: TopicLog, sequence: number, header: HeaderFinder): string | undefined {
   const found = findOne(log, sequence)
-  if (found.kind !== 'frame' || !found.hasHeaders) return undefined
-  if (!header.findInFrame(found.bytes, found.start)) return undefined
-  return found.bytes.toString('utf8', header.start, header.end)
+  return found.kind === 'frame' ? headerTextOf(found, header) : undefined
 }

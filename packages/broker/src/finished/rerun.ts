@@ -11,6 +11,7 @@ import { ReturnTargets } from '../dead/return-targets.ts'
 import { callKeyOf } from '../dedupe/call-keys.ts'
 import { publishIdFinder } from '../kept/kept-index.ts'
 import { diskFailure, whenStored } from '../log/outcomes.ts'
+import { headerTextOf } from '../log/reading/found-frame.ts'
 import type { KeptEntry } from '../peek/kept.ts'
 import { checkRoomToReturn } from '../publishing/max-depth.ts'
 import { isSufficient, recordChange } from '../topic/part/recording.ts'
@@ -19,11 +20,10 @@ import type { Topic } from '../topic/topic.ts'
 const CHILDREN = new HeaderFinder(CHILDREN_HEADER, { isRare: true })
 
 /** Whether a record is that of a cancelled or replaced parent, which has taken its children with it. */
-export function hasLostChildren({ frame: { bytes, start } }: KeptEntry): boolean {
-  const textOf = (header: HeaderFinder): string =>
-    header.findInFrame(bytes, start) ? bytes.toString('latin1', header.start, header.end) : ''
-  const count = parseFamilyLink(textOf(CHILDREN))?.count ?? 0
-  return count > 0 && ['cancelled', 'replaced'].includes(textOf(RECORD_ENDING))
+export function hasLostChildren({ frame }: KeptEntry): boolean {
+  const count = parseFamilyLink(headerTextOf(frame, CHILDREN))?.count ?? 0
+  const ending = headerTextOf(frame, RECORD_ENDING)
+  return count > 0 && (ending === 'cancelled' || ending === 'replaced')
 }
 
 /**

@@ -36,6 +36,7 @@ const STARTS = {
 const RESTARTS = {
   none: (broker: MemoryBroker) => broker,
   shutdown: (broker: MemoryBroker) => broker.reopen(),
+  'long shutdown': (broker: MemoryBroker) => (broker.pass(2_000), broker.reopen(60_000)),
   kill: (broker: MemoryBroker) => broker.afterKill(),
   'kill after a checkpoint': (broker: MemoryBroker) => (broker.pass(2_000), broker.afterKill()),
 }

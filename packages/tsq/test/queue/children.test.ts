@@ -9,6 +9,7 @@ import {
   type AddOptions,
   createTestJob,
   type EndedChild,
+  type Job,
   NamedQueue,
   type Queue,
 } from '../../src/index.ts'
@@ -315,6 +316,68 @@ test('a parent that runs again shows the retries of its children, and cancels th
   assert.equal(await queue.cancel('doc'), 'cancelled')
   for (const id of ids) await assert.rejects(queue.result(id), { reason: 'cancelled' })
 })
+
+test('new children wait for a retried child of the job that they replace', async (t) => {
+  const { open, admin, broker } = await setUp(t)
+  const queue = open(KEEPS)
+  const [runs, ends] = [gate(), gate()]
+  const started: unknown[] = []
+  let isBroken = true
+  const page = async ({ data }: Job) => {
+    if (isBroken) throw new Error('down')
+    started.push(data)
+    runs.open()
+    if (data === 'old') await ends.opened
+  }
+  const merge = async (job: Job) =>
+    isBroken ? job.deadLetter('down') : job.children().then(() => {})
+  queue.work({ page, merge }, { concurrency: 5 })
+  await queue.add('old', familyOf('old'))
+  await assert.rejects(queue.result('doc'), { reason: 'dead' })
+  isBroken = false
+  await admin.returnDeadLetters('mail', 'workers')
+  await runs.opened
+  for await (const { state } of queue.watch('doc')) if (state === 'delayed') break
+  await queue.add('new', { ...familyOf('new'), replace: 'after' })
+  await broker.advance(12_000, { waitMs: 0 })
+  assert.deepEqual(started, ['old', 'old'])
+  ends.open()
+  await queue.result('doc')
+  assert.deepEqual(started, ['old', 'old', 'new', 'new'])
+})
+
+const LATER = {
+  'nothing has happened': { kept: 0, runs: ['old', 'old', 'old'] },
+  'a later job has died': { kept: 3, runs: ['new', 'new', 'new'] },
+  'a later job has finished': { kept: 3, runs: [] },
+  'a later job is pending': { kept: 3, runs: ['new', 'new', 'new'] },
+  'its retry was cancelled': { kept: 2, runs: [] },
+}
+
+for (const [later, expected] of Object.entries(LATER)) {
+  test(`returning all dead jobs runs only the latest family of an id: ${later}`, async (t) => {
+    const { open, admin, broker } = await setUp(t)
+    const queue = open(KEEPS)
+    let isBroken = true
+    const runs: unknown[] = []
+    queue.work(({ data }) => (isBroken ? Promise.reject(new Error('down')) : runs.push(data)))
+    const die = () => assert.rejects(queue.result('doc'), { reason: 'dead' })
+    const addNew = () => queue.add('new', { ...familyOf('new'), reuseId: true })
+    await queue.add('old', familyOf('old'))
+    await die()
+    if (later.endsWith('died')) await addNew().then(die)
+    isBroken = false
+    if (later.endsWith('finished')) await addNew().then(() => queue.result('doc'))
+    await queue.pause()
+    if (later.endsWith('pending')) await addNew()
+    if (later.endsWith('cancelled')) await queue.retry('doc').then(() => queue.cancel('doc'))
+    runs.length = 0
+    const { idTaken: kept = 0 } = await admin.returnDeadLetters('mail', 'workers')
+    await queue.resume()
+    await broker.advance(1_000)
+    assert.deepEqual({ kept, runs }, expected)
+  })
+}
 
 test('a cancelled parent is not run again without its children', async (t) => {
   const queue = (await setUp(t)).open(KEEPS)

@@ -58,10 +58,11 @@ export class ReplacedRuns {
     const { window, redelivery } = this.#state
     for (let child = first; child < last; child++) this.#isDue.set(child, false)
     this.#isDue.set(last, storedDueMs !== undefined && this.#wasPostponed(last, storedDueMs))
-    let hasWaiting = false
-    for (let one = first; one <= last; one++)
-      if (window.stateOf(one) === WAITING) hasWaiting = this.postpones(one)
-    if (hasWaiting) redelivery.drop()
+    for (let one = first; one <= last; one++) {
+      if (window.stateOf(one) !== WAITING) continue
+      this.postpones(one)
+      redelivery.drop()
+    }
     const successor = { first, last, runCount: 0 }
     this.#successors.set(last, successor)
     return successor

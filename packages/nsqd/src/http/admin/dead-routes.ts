@@ -6,6 +6,7 @@ import {
   DeadLetterQueue,
   KEPT,
   PublishFailure,
+  recordsOf,
   returnFailed,
   type RunSteps,
   type Taken,
@@ -172,7 +173,8 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       topic,
       channelName,
       dead,
-      queue: dead && new DeadLetterQueue(dead, run),
+      queue:
+        dead && new DeadLetterQueue(dead, run, () => recordsOf(nsqd.broker, topic, channelName)),
     }
   }
 }

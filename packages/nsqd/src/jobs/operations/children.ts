@@ -9,11 +9,8 @@ import {
   type JobAnswer,
   type JobView,
   LOST_CHILD,
-  MESSAGE_ID_BYTES,
+  messageIdAfter,
   parseFamilyLink,
-  readIdPrefix,
-  readSequenceBits,
-  writeMessageId,
 } from '@tsq/protocol'
 
 import { CallError } from '../call-error.ts'
@@ -55,7 +52,7 @@ function* childrenInSteps(host: JobHost, topic: Topic, call: ChildrenCall): Step
   let at = Number(call.after ?? 0)
   const end = Math.min(link?.count ?? 0, at + limit)
   for (let characters = 0; at < end && characters < MAX_PAGE_CHARACTERS; at++) {
-    const childId = idAfter(link!.id, at)
+    const childId = messageIdAfter(link!.id, at)
     // A child that runs again becomes a new message, which has the first one's id as its publish id.
     // Any other job may have been given that id too, but has no parent.
     const again = yield* viewOf(host, topic, { publishId: childId }, shown)
@@ -121,12 +118,4 @@ function* viewOf(
   const id = 'publishId' in target ? target.publishId : target.messageId
   const status = yield* statusOf(host, topic, target, shown.channel as ChannelName, shown.max_bytes)
   return typeof status === 'object' ? answerOf(status, { ...shown, id })?.job : undefined
-}
-
-/** The id of the message that follows another in its log at this distance. */
-function idAfter(first: string, distance: number): string {
-  const id = Buffer.from(first, 'latin1')
-  const prefix = readIdPrefix(id, 0)
-  writeMessageId(id, 0, prefix, readSequenceBits(id, 0, prefix) + distance)
-  return id.toString('latin1', 0, MESSAGE_ID_BYTES)
 }
