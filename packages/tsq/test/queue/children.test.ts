@@ -330,7 +330,7 @@ test('new children wait for a retried child of the job that they replace', async
     if (data === 'old') await ends.opened
   }
   const merge = async (job: Job) =>
-    isBroken ? job.deadLetter('down') : job.children().then(() => {})
+    isBroken ? job.deadLetter('down') : job.children().then(({ length }) => length)
   queue.work({ page, merge }, { concurrency: 5 })
   await queue.add('old', familyOf('old'))
   await assert.rejects(queue.result('doc'), { reason: 'dead' })
