@@ -192,6 +192,10 @@ test('a parent also waits for the retry of a dead child, after a kill too', () =
   for (const one of [broker.afterKill(), broker]) {
     one.run()
     assert.equal(progressOf(one, 'p'), '1/2')
-    assert.deepEqual(workOff(one), ['a again', 'p'])
+    const worker = one.consume('c')
+    for (const body of ['a again', 'p']) {
+      one.advance(1_000)
+      assert.deepEqual(worker.finishAll(), [body])
+    }
   }
 })

@@ -99,7 +99,8 @@ export const DIFFERENCES: readonly Difference[] = [
     where: 'Several nodes without partitions',
     what: 'The messages of a node that is down wait until the node returns, or until another node adopts them. A call whose result depends on those messages says that it cannot tell',
     appliesTo: isUnpartitioned,
-    avoid: (script) => withAllNodesUp(script, isDelivery),
+    // A wait for a result says so only by its timeout.
+    avoid: (script) => withAllNodesUp(script, (step) => isDelivery(step) || step.call === 'result'),
   },
   {
     where: 'After a restart or a failover',
