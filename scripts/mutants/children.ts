@@ -56,6 +56,13 @@ export const CHILDREN_MUTANTS: readonly Mutant[] = [
     caughtBy: AGAIN,
   },
   {
+    name: 'children: takes a copy of a child for a member of its family',
+    file: 'broker/dist/src/dead/superseded-families.js',
+    text: 'own < link.id',
+    replacement: 'true',
+    caughtBy: 'packages/tsq/test/queue/children.test.ts',
+  },
+  {
     name: 'children: lets the records expire that a parent will read',
     file: 'broker/dist/src/topic/part.js',
     text: 'passExpired(keptFromMs)',

@@ -89,8 +89,21 @@ export class DeadLetterQueue {
   }
 
   /** See {@link OneDeadLetter.return}. */
-  returnOne(topic: Topic, channel: ChannelName, id: KeptId, token?: string): Promise<Retried> {
-    return this.#one.return(topic, channel, id, token)
+  async returnOne(
+    topic: Topic,
+    channel: ChannelName,
+    id: KeptId,
+    token?: string,
+  ): Promise<Retried> {
+    const superseded = this.#supersededIn(topic, channel)
+    if (superseded !== undefined) await this.#run(superseded.prepare())
+    return this.#one.return(topic, channel, id, token, superseded)
+  }
+
+  /** Only a queue that keeps results has jobs with children. */
+  #supersededIn(topic: Topic, channel: ChannelName): SupersededFamilies | undefined {
+    if (!topic.settings.forChannel(channel).keepResults) return undefined
+    return new SupersededFamilies(topic, this.#dead, this.#records?.())
   }
 
   /** See {@link OneDeadLetter.drop}. */
@@ -187,10 +200,7 @@ export class DeadLetterQueue {
       if (drops && error instanceof TopicFull) full.add(intake)
       else failure = error
     }
-    // Only a queue that keeps results has jobs with children.
-    const superseded = topic.settings.forChannel(channel).keepResults
-      ? new SupersededFamilies(topic, this.#dead, this.#records?.())
-      : undefined
+    const superseded = this.#supersededIn(topic, channel)
     if (superseded !== undefined) await this.#run(superseded.prepare())
     const publish: Take = (letter, frame) => {
       const { bytes, start, hasHeaders } = frame

@@ -19,6 +19,7 @@ import { isSufficient, recordChange } from '../topic/part/recording.ts'
 import { type FirstAttempt, firstAttemptOf } from '../topic/repeats.ts'
 import type { Topic } from '../topic/topic.ts'
 import { isIdTaken, ReturnTargets } from './return-targets.ts'
+import type { SupersededFamilies } from './superseded-families.ts'
 
 /** How many dead letters with one id are read and dropped at a time. */
 const STEP = 512
@@ -31,8 +32,11 @@ export interface Dropped {
 }
 
 export interface Retried {
-  /** With `id_taken` a pending message has the publish id, and with `full` the channel is at its `max_depth`. */
-  readonly outcome: Dropped['outcome'] | 'id_taken' | 'full'
+  /**
+   * With `id_taken` a pending message has the publish id, and with `full` the channel is at its
+   * `max_depth`. For `superseded`, see {@link SupersededFamilies}.
+   */
+  readonly outcome: Dropped['outcome'] | 'id_taken' | 'full' | 'superseded'
   readonly messageId?: string | undefined
 }
 
@@ -62,10 +66,17 @@ export class OneDeadLetter {
    *
    * @throws {PublishFailure}, {NotDurable}, or the error of a read.
    */
-  return(topic: Topic, channel: ChannelName, id: KeptId, token?: string): Promise<Retried> {
+  return(
+    topic: Topic,
+    channel: ChannelName,
+    id: KeptId,
+    token: string | undefined,
+    superseded: SupersededFamilies | undefined,
+  ): Promise<Retried> {
     const call = callKeyOf(token)
     return this.#withLetter(topic, id, call, async (letter): Promise<Retried> => {
       const { messageId, frame } = letter
+      if (superseded?.has(letter, frame) === true) return { outcome: 'superseded', messageId }
       const message = readMessage(frame.bytes, frame.start, frame.hasHeaders)
       if (isIdTaken(topic, channel, message)) return { outcome: 'id_taken', messageId }
       const targets = new ReturnTargets(topic)

@@ -14,12 +14,13 @@ import { doAll, type Steps } from '../base/steps.ts'
 import { hasLostChildren } from '../finished/rerun.ts'
 import { type FoundFrame, headerTextOf } from '../log/reading/found-frame.ts'
 import { findOne } from '../log/reading/log-reader.ts'
-import { idFormsOf } from '../peek/filter.ts'
+import { deadIdOf, idFormsOf } from '../peek/filter.ts'
 import { findKept, type KeptPlace } from '../peek/kept.ts'
 import type { Topic } from '../topic/topic.ts'
 
 const CHILD = new HeaderFinder(CHILD_HEADER, { isRare: true })
 const CHILDREN = new HeaderFinder(CHILDREN_HEADER, { isRare: true })
+const ID = new HeaderFinder('##id')
 const PARENT = new HeaderFinder(PARENT_HEADER, { isRare: true })
 
 /** Judges the dead letters of one return. Where nsqd knows no later job, a letter is not superseded. */
@@ -47,7 +48,7 @@ export class SupersededFamilies {
   /** @throws if a read fails. */
   has({ part, sequence }: KeptPlace, frame: FoundFrame): boolean {
     if (headerTextOf(frame, CHILDREN) !== undefined) return part.kept?.isOutdated(sequence) === true
-    const parent = parseFamilyLink(headerTextOf(frame, CHILD))?.id
+    const parent = parentOf(frame)
     if (parent === undefined) return false
     const publishId = unescaped(headerTextOf(frame, PARENT) ?? parent)
     const isSuperseded = this.#known.get(parent) ?? this.#isSuperseded(parent, publishId)
@@ -76,6 +77,19 @@ export class SupersededFamilies {
     }
     return undefined
   }
+}
+
+/**
+ * The first message id of a dead child's parent. Undefined for any other dead letter, including a copy
+ * of a child, which did not lie where its header says.
+ */
+function parentOf(frame: FoundFrame): string | undefined {
+  const link = parseFamilyLink(headerTextOf(frame, CHILD))
+  if (link === undefined) return undefined
+  // A retry has the child's first message id as its publish id.
+  const own = headerTextOf(frame, ID) ?? deadIdOf(frame.bytes, frame.start, frame.hasHeaders) ?? ''
+  // Ids have a fixed length, so their texts sort as their sequence numbers do.
+  return own >= messageIdAfter(link.id, -link.count) && own < link.id ? link.id : undefined
 }
 
 /** The id of a parent's first message, which its children name. Undefined for any other job. */

@@ -36,7 +36,7 @@ import { IdTable } from './id-table.ts'
 import { PendingPairs } from './pending-pairs.ts'
 import { RunningIds } from './running-ids.ts'
 import { SharedIds } from './shared-ids.ts'
-import { firstOfFamily, stoppedChildrenBefore } from './stopped-children.ts'
+import { firstOfFamily, retriedChildrenBefore, stoppedChildrenBefore } from './stopped-children.ts'
 import { StoredFamilies } from './stored-families.ts'
 import type { Fanout } from '../part/fanout.ts'
 import type { RecordedChanges } from '../part/recorded-changes.ts'
@@ -412,20 +412,31 @@ export class PendingIds {
       for (const run of runs) channel.admin.deliverAfter(run, successor, first, storedDueMs)
   }
 
-  /** Makes the families that were just committed or read wait for the stopped children of their ids. */
+  /** Makes the families that were just committed or read wait for the earlier children of their ids. */
   awaitStoppedChildren(): void {
     const parents = this.families.takeNewParents()
     if (parents.length === 0) return
+    for (const parent of parents) this.#cancelRetriesBefore(parent)
     for (const [parent, runs] of stoppedChildrenBefore(this.part, parents))
       this.deliverAfter(runs, parent)
   }
 
-  /** Whether a message is a parent with a child in flight, in its first run or a retry. */
-  hasRunningChildren(sequence: number): boolean {
-    for (const name of this.part.channels.keys()) {
-      const retries = this.families.childRetriesOf(sequence, name)
-      if (retries?.pending.some((child) => this.isRunning(child)) === true) return true
+  #cancelRetriesBefore(parent: number): void {
+    const { log, channels } = this.part
+    const retries = retriedChildrenBefore(log, this.families, parent).filter(
+      (retry) => !this.#isReplayed(retry),
+    )
+    if (retries.length === 0) return
+    for (const channel of channels.values()) {
+      const { admin } = channel
+      for (const retry of retries)
+        if (admin.isRunning(retry) && !admin.isDying(retry)) channel.stopRun(retry)
     }
+    this.drop(retries, log, [parent, parent + 1], 'cancelled')
+  }
+
+  /** Whether a message is a parent with a child in flight, other than a retry. */
+  hasRunningChildren(sequence: number): boolean {
     if (!this.families.isParent(sequence)) return false
     for (let child = firstOfFamily(this.part.log, sequence); child < sequence; child++)
       if (this.isRunning(child)) return true

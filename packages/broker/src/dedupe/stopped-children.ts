@@ -1,5 +1,5 @@
-// The children of a cancelled or replaced job may still be running when a new job with children takes
-// its id. The new family waits for those runs. See docs/dev/children.md#starting-again.
+// The children of an earlier job may still be running, or be retried, when a new job with children takes
+// its id. The new family cancels them, and waits for their runs. See docs/dev/children.md#starting-again.
 
 import { HeaderFinder, HEADERS_LENGTH_BYTES, PARENT_HEADER } from '@tsq/protocol'
 
@@ -8,6 +8,7 @@ import { headerTextOf } from '../log/reading/found-frame.ts'
 import { findOne } from '../log/reading/log-reader.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { PartState } from '../part/part-state.ts'
+import type { StoredFamilies } from './stored-families.ts'
 
 const ID = new HeaderFinder('##id')
 const PARENT = new HeaderFinder(PARENT_HEADER, { isRare: true })
@@ -18,12 +19,30 @@ export function firstOfFamily(log: TopicLog, sequence: number): number {
   return sequence - (found.kind === 'frame' ? (childCountOf(found.dueMs) ?? 0) : 0)
 }
 
-/** Whether a family that is about to be stored has the id of stopped children. It is length(uint16) JSON body. */
-export function followsStoppedChildren(part: PartState, source: Buffer, start: number): boolean {
+/**
+ * Whether a family that is about to be stored has the id of children that are stopped, or are being
+ * retried. The family is length(uint16) JSON body.
+ */
+export function followsChildren(
+  part: PartState,
+  families: StoredFamilies,
+  source: Buffer,
+  start: number,
+): boolean {
   const headers = start + HEADERS_LENGTH_BYTES
   if (!ID.find(source, headers, headers + source.readUInt16BE(start))) return false
   const id = source.toString('utf8', ID.start, ID.end)
-  return stoppedByParentId(part).has(id)
+  return stoppedByParentId(part).has(id) || families.childRetriesOfId(id).length > 0
+}
+
+/** The pending retries of the children of earlier jobs with a stored parent's id. */
+export function retriedChildrenBefore(
+  log: TopicLog,
+  families: StoredFamilies,
+  parent: number,
+): number[] {
+  const id = families.hasRetries ? headerOf(log, parent, ID) : undefined
+  return id === undefined ? [] : families.childRetriesOfId(id).filter((retry) => retry < parent)
 }
 
 /** For each of some stored parents that has any: the stopped children of earlier jobs with its id. */

@@ -6,6 +6,7 @@ import {
   CHILD_HEADER,
   CHILDREN_HEADER,
   HeaderFinder,
+  PARENT_HEADER,
   parseFamilyLink,
   readSequence,
 } from '@tsq/protocol'
@@ -20,6 +21,7 @@ import { SequenceSet } from '../window/sequence-set.ts'
 
 const CHILD = new HeaderFinder(CHILD_HEADER, { isRare: true })
 const CHILDREN = new HeaderFinder(CHILDREN_HEADER, { isRare: true })
+const PARENT = new HeaderFinder(PARENT_HEADER, { isRare: true })
 
 interface Link {
   readonly parent: number
@@ -30,6 +32,8 @@ interface Link {
 interface Retry extends Link {
   readonly sequence: number
   readonly marker: number
+  /** The parent's publish id, as the text of its header. */
+  readonly parentId: string
 }
 
 const NO_PARENTS: readonly number[] = []
@@ -44,6 +48,8 @@ export class StoredFamilies {
   readonly #repeated = new Map<number, number>()
   /** The retries of children that may be pending, by the parent's first message and then by their own. */
   readonly #retries = new Map<number, Map<number, Retry>>()
+  /** For each publish id, the latest of those parents. */
+  readonly #retriedById = new Map<string, number>()
   /** The children that were read since the last {@link takeOrphans}, by the text of their link. */
   readonly #children = new Map<string, Link & { readonly sequences: number[] }>()
   /** The retries that were read since the last {@link linkReturned}. */
@@ -77,6 +83,10 @@ export class StoredFamilies {
       this.#sweepOldest(retries)
       if (retries.size > 0) break
       this.#retries.delete(parent)
+    }
+    for (const [id, parent] of this.#retriedById) {
+      if (this.#retries.has(parent)) break
+      this.#retriedById.delete(id)
     }
   }
 
@@ -136,10 +146,15 @@ export class StoredFamilies {
     if (count === undefined) return
     const parent =
       known?.parent ?? readSequence(source, CHILD.start, this.#part.idPrefixes, sequence)
-    if (dueMs < 0) this.#returned.push({ parent, count, sequence, marker: dueMs })
+    if (dueMs < 0) {
+      const hasId = PARENT.find(source, headers, body)
+      const parentId = hasId ? source.toString('utf8', PARENT.start, PARENT.end) : ''
+      this.#returned.push({ parent, count, sequence, marker: dueMs, parentId })
+      return
+    }
     // A copy of a child, as from a consumer that passes headers on, is not where its header says.
-    else if (sequence >= parent || sequence < parent - count) return
-    else if (known !== undefined) known.sequences.push(sequence)
+    if (sequence >= parent || sequence < parent - count) return
+    if (known !== undefined) known.sequences.push(sequence)
     else this.#children.set(text, { parent, count, sequences: [sequence] })
   }
 
@@ -170,6 +185,17 @@ export class StoredFamilies {
     )
   }
 
+  /** Whether any retry of a child may be pending. */
+  get hasRetries(): boolean {
+    return this.#retries.size > 0
+  }
+
+  /** The pending retries of the children of the job that has a publish id, or had it last. */
+  childRetriesOfId(parentId: string): number[] {
+    const retries = this.#retries.get(this.#retriedById.get(parentId) ?? 0)
+    return [...(retries?.keys() ?? [])].filter((sequence) => this.#isPending(sequence))
+  }
+
   /**
    * The children among the messages read whose parent was cancelled, or was cut off by a crash.
    *
@@ -197,6 +223,7 @@ export class StoredFamilies {
       if (retry.parent <= 0) continue
       const retries = this.#retries.get(retry.parent) ?? new Map<number, Retry>()
       this.#retries.set(retry.parent, retries.set(retry.sequence, retry))
+      this.#retriedById.set(retry.parentId, retry.parent)
     }
     for (const channel of this.#part.channels.values()) {
       const own = singleChannelMarkerOf(channel.name)

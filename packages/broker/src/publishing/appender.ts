@@ -21,7 +21,6 @@ import {
   type NumberedBatch,
 } from '../dedupe/numbered-batch.ts'
 import type { TrackedPart } from '../dedupe/pending-ids.ts'
-import { followsStoppedChildren } from '../dedupe/stopped-children.ts'
 import { FOLLOWS_RUN, HAS_HEADERS, IS_CONTINUED } from '../dedupe/tracked-publishes.ts'
 import { delayOf } from '../base/delay.ts'
 import { dueMsOf } from './due-time.ts'
@@ -111,7 +110,7 @@ export abstract class Appender {
     const first = log.endSequence
     const nowMs = this.#host.clock.wallMs()
     // A channel can postpone only deferred messages.
-    const waits = (flags & FOLLOWS_RUN) !== 0 || followsStoppedChildren(this.#topic, source, start)
+    const waits = (flags & FOLLOWS_RUN) !== 0 || this.followsChildren(source, start)
     const idAt = (index: number): string => this.idOf(first + index)
     const members = membersOf(source, start, end, nowMs, waits ? 1 : 0, idAt)
     const bytes = members.reduce((sum, { message }) => sum + message.length + 1, 0)
@@ -127,6 +126,9 @@ export abstract class Appender {
     this.storedParent(parent)
     return parent
   }
+
+  /** Whether a family's id is that of earlier children that may be running. */
+  protected abstract followsChildren(source: Buffer, start: number): boolean
 
   protected abstract storedParent(sequence: number): void
 

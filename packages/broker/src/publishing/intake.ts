@@ -8,6 +8,7 @@ import {
 } from '@tsq/protocol'
 
 import type { ChildRetries } from '../channel/host.ts'
+import { followsChildren } from '../dedupe/stopped-children.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { Holes } from '../log/holes.ts'
 import { FOR_PUBLISH, FOR_RETURN } from '../compaction/disk-reserve.ts'
@@ -509,6 +510,11 @@ export class Intake extends Appender {
   /** See `StoredFamilies.childRetriesOf`. */
   childRetriesOf(parent: number, channel: ChannelName): ChildRetries | undefined {
     return this.tracked?.pending.families.childRetriesOf(parent, channel)
+  }
+
+  protected followsChildren(source: Buffer, start: number): boolean {
+    const families = this.tracked?.pending.families
+    return families !== undefined && followsChildren(this.#topic, families, source, start)
   }
 
   protected storedParent(sequence: number): void {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { messageIdAfter } from '@tsq/protocol'
 import { z } from 'zod'
 
 import {
@@ -11,6 +12,7 @@ import {
   type EndedChild,
   type Job,
   NamedQueue,
+  Producer,
   type Queue,
 } from '../../src/index.ts'
 import { gate, setUp } from './set-up.ts'
@@ -317,34 +319,39 @@ test('a parent that runs again shows the retries of its children, and cancels th
   for (const id of ids) await assert.rejects(queue.result(id), { reason: 'cancelled' })
 })
 
-test('new children wait for a retried child of the job that they replace', async (t) => {
-  const { open, admin, broker } = await setUp(t)
-  const queue = open(KEEPS)
-  const [runs, ends] = [gate(), gate()]
-  const started: unknown[] = []
-  let isBroken = true
-  const page = async ({ data }: Job) => {
-    if (isBroken) throw new Error('down')
-    started.push(data)
-    runs.open()
-    if (data === 'old') await ends.opened
-  }
-  const merge = async (job: Job) =>
-    isBroken ? job.deadLetter('down') : job.children().then(({ length }) => length)
-  queue.work({ page, merge }, { concurrency: 5 })
-  await queue.add('old', familyOf('old'))
-  await assert.rejects(queue.result('doc'), { reason: 'dead' })
-  isBroken = false
-  await admin.returnDeadLetters('mail', 'workers')
-  await runs.opened
-  for await (const { state } of queue.watch('doc')) if (state === 'delayed') break
-  await queue.add('new', { ...familyOf('new'), replace: 'after' })
-  await broker.advance(12_000, { waitMs: 0 })
-  assert.deepEqual(started, ['old', 'old'])
-  ends.open()
-  await queue.result('doc')
-  assert.deepEqual(started, ['old', 'old', 'new', 'new'])
-})
+for (const retried of ['the whole family', 'only the children']) {
+  test(`a new job cancels the retried children of its id, and waits for their runs: ${retried}`, async (t) => {
+    const { open, broker } = await setUp(t)
+    const queue = open(KEEPS)
+    const [runs, ends] = [gate(), gate()]
+    const started: unknown[] = []
+    let isBroken = true
+    const page = async ({ data }: Job) => {
+      if (isBroken) throw new Error('down')
+      started.push(data)
+      runs.open()
+      if (data === 'old') await ends.opened
+    }
+    queue.work({ page, merge: (job) => isBroken && job.deadLetter('down') }, { concurrency: 5 })
+    await queue.add('old', familyOf('old'))
+    await assert.rejects(queue.result('doc'), { reason: 'dead' })
+    isBroken = false
+    const [running, waiting] = (await queue.list({ state: 'dead', name: 'page' })).jobs
+    await queue.retry(running!.id)
+    await runs.opened
+    await queue.pause()
+    await queue.retry(waiting!.id)
+    if (retried === 'the whole family') await queue.retry('doc')
+    await queue.add('new', { ...familyOf('new'), replace: true })
+    await queue.resume()
+    await broker.advance(12_000, { waitMs: 0 })
+    assert.deepEqual(started, ['old'])
+    assert.equal((await queue.find(running!.id))!.stopping, true)
+    ends.open()
+    await queue.result('doc')
+    assert.deepEqual(started, ['old', 'new', 'new'])
+  })
+}
 
 const LATER = {
   'nothing has happened': { kept: 0, runs: ['old', 'old', 'old'] },
@@ -373,11 +380,29 @@ for (const [later, expected] of Object.entries(LATER)) {
     if (later.endsWith('cancelled')) await queue.retry('doc').then(() => queue.cancel('doc'))
     runs.length = 0
     const { idTaken: kept = 0 } = await admin.returnDeadLetters('mail', 'workers')
+    for (const { id } of (await queue.list({ state: 'dead', name: 'page' })).jobs)
+      assert.equal(await queue.retry(id), 'not_found')
     await queue.resume()
     await broker.advance(1_000)
     assert.deepEqual({ kept, runs }, expected)
   })
 }
+
+test("a dead job that has only copied a child's headers is returned", async (t) => {
+  const { open, admin, broker } = await setUp(t)
+  const queue = open(KEEPS)
+  await queue.add('old', familyOf('old'))
+  const { jobs } = await queue.list({ name: 'page' })
+  const headers = { '##child': `${messageIdAfter(jobs[0]!.id, 2)}/2`, '##parent': 'doc' }
+  await queue.cancel('doc')
+  await using producer = new Producer({ nsqd: broker })
+  await producer.publish('mail', '"copy"', { headers })
+  const died = new Promise((resolve) => queue.on('dead', resolve))
+  queue.work(() => Promise.reject(new Error('down')))
+  await died
+  await queue.pause()
+  assert.equal((await admin.returnDeadLetters('mail', 'workers')).count, 1)
+})
 
 test('a cancelled parent is not run again without its children', async (t) => {
   const queue = (await setUp(t)).open(KEEPS)

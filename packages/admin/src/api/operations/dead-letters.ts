@@ -101,7 +101,7 @@ export async function settleDeadLetters(
   const idTaken = nodes.reduce((all, node) => all + (node.idTaken ?? 0), 0)
   if (idTaken > 0)
     operation.warnings.push(
-      `dead letters that were kept, because a pending job has the same id, or because they belong to a job with children that was cancelled or added again: ${idTaken}; if one must still run, return it by its message id once no job with its id is pending`,
+      `dead letters that were kept, because a pending job has the same id, or because they belong to a job with children that was cancelled or added again: ${idTaken}; return the former once that job has ended, and drop the latter`,
     )
   const totals = {
     count: sum(nodes, 'count'),

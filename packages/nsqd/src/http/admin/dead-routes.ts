@@ -33,6 +33,7 @@ const RETURNED = {
   done: { count: 1, left: 0 },
   absent: { count: 0, left: 0 },
   id_taken: { count: 0, left: 0, idTaken: 1 },
+  superseded: { count: 0, left: 0, idTaken: 1 },
   full: { count: 0, left: 1, full: true },
 } as const satisfies Record<string, Taken>
 

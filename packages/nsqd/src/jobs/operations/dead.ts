@@ -1,6 +1,6 @@
 // Retries or drops a dead job.
 
-import { DeadLetterQueue, deadTopicName, hasApplied, type Topic } from '@tsq/broker'
+import { DeadLetterQueue, deadTopicName, hasApplied, recordsOf, type Topic } from '@tsq/broker'
 import type { ChannelName, JobAnswer } from '@tsq/protocol'
 
 import { CallError } from '../call-error.ts'
@@ -18,7 +18,8 @@ function deadLettersOf(
   channel: ChannelName,
 ): DeadLetterQueue | undefined {
   const dead = broker.find(deadTopicName(topic.name, channel) ?? '')
-  return dead && new DeadLetterQueue(dead, (steps) => slicer.run(steps))
+  const records = (): Topic | undefined => recordsOf(broker, topic, channel)
+  return dead && new DeadLetterQueue(dead, (steps) => slicer.run(steps), records)
 }
 
 /**
@@ -42,6 +43,7 @@ export function retry(host: JobHost, topic: Topic, call: NodeEndedCall): Promise
       token,
     )
     if (isRepeated || result?.outcome === 'done') return done('retried')
+    if (result?.outcome === 'superseded') return { ...found, result: 'not_found' }
     if (result?.outcome !== 'full') return undefined
     throw channelFull(topic.name, channel)
   }
