@@ -11,11 +11,10 @@ import {
 } from '@tsq/protocol'
 
 import { doAll, type Steps } from '../base/steps.ts'
-import { hasLostChildren } from '../finished/rerun.ts'
 import { type FoundFrame, headerTextOf } from '../log/reading/found-frame.ts'
 import { findOne } from '../log/reading/log-reader.ts'
 import { deadIdOf, idFormsOf } from '../peek/filter.ts'
-import { findKept, type KeptPlace } from '../peek/kept.ts'
+import { findKept, hasLostChildren, type KeptPlace } from '../peek/kept.ts'
 import type { Topic } from '../topic/topic.ts'
 
 const CHILD = new HeaderFinder(CHILD_HEADER, { isRare: true })

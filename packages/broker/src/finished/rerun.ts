@@ -1,30 +1,14 @@
-import {
-  type ChannelName,
-  CHILDREN_HEADER,
-  HeaderFinder,
-  HEADERS_LENGTH_BYTES,
-  parseFamilyLink,
-} from '@tsq/protocol'
+import { type ChannelName, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
-import { messageOfRecord, RECORD_ENDING } from '../channel/finished/format.ts'
+import { messageOfRecord } from '../channel/finished/format.ts'
 import { ReturnTargets } from '../dead/return-targets.ts'
 import { callKeyOf } from '../dedupe/call-keys.ts'
 import { publishIdFinder } from '../kept/kept-index.ts'
 import { diskFailure, whenStored } from '../log/outcomes.ts'
-import { headerTextOf } from '../log/reading/found-frame.ts'
 import type { KeptEntry } from '../peek/kept.ts'
 import { checkRoomToReturn } from '../publishing/max-depth.ts'
 import { isSufficient, recordChange } from '../topic/part/recording.ts'
 import type { Topic } from '../topic/topic.ts'
-
-const CHILDREN = new HeaderFinder(CHILDREN_HEADER, { isRare: true })
-
-/** Whether a record is that of a cancelled or replaced parent, which has taken its children with it. */
-export function hasLostChildren({ frame }: KeptEntry): boolean {
-  const count = parseFamilyLink(headerTextOf(frame, CHILDREN))?.count ?? 0
-  const ending = headerTextOf(frame, RECORD_ENDING)
-  return count > 0 && (ending === 'cancelled' || ending === 'replaced')
-}
 
 /**
  * Publishes the message of a record again, to one channel, unless a message with its publish id is

@@ -1,17 +1,19 @@
 // Finds a dead letter or a finished record by an id, through the index of its log.
 
-import { frameBytesAt } from '@tsq/protocol'
+import { CHILDREN_HEADER, frameBytesAt, HeaderFinder, parseFamilyLink } from '@tsq/protocol'
 
 import type { Steps } from '../base/steps.ts'
-import { splitRecord } from '../channel/finished/format.ts'
+import { RECORD_ENDING, splitRecord } from '../channel/finished/format.ts'
 import { sequenceOf } from '../history/positions.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
-import type { FoundFrame } from '../log/reading/found-frame.ts'
+import { type FoundFrame, headerTextOf } from '../log/reading/found-frame.ts'
 import { findOne } from '../log/reading/log-reader.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { idFormsOf } from './filter.ts'
 import { type PeekedMessage, showMessage } from './peek.ts'
+
+const CHILDREN = new HeaderFinder(CHILDREN_HEADER, { isRare: true })
 
 /** A message id may also be that of the dead letter or record itself. */
 export type KeptId = { readonly messageId: string } | { readonly publishId: string }
@@ -70,6 +72,13 @@ export function entryAt(part: TopicPart, sequence: number): KeptEntry | undefine
   const end = found.start + frameBytesAt(found.bytes, found.start)
   const bytes = Buffer.from(found.bytes.subarray(found.start, end))
   return { part, sequence, frame: { ...found, bytes, start: 0 } }
+}
+
+/** Whether a record is that of a cancelled or replaced parent, which has taken its children with it. */
+export function hasLostChildren({ frame }: KeptEntry): boolean {
+  const count = parseFamilyLink(headerTextOf(frame, CHILDREN))?.count ?? 0
+  const ending = headerTextOf(frame, RECORD_ENDING)
+  return count > 0 && (ending === 'cancelled' || ending === 'replaced')
 }
 
 function compareAges(a: KeptEntry, b: KeptEntry): number {
