@@ -83,20 +83,24 @@ function clocksIn(text: string, clock: Clock): Reading[] {
     const { hour = '', first = '', minute, second = '', seconds } = match.groups!
     const ms = ((Number(hour) * 60 + Number(minute)) * 60 + Number(seconds)) * 1_000
     const { index, 0: all } = match
+    // The end of a date and the hour can look like a clock too, and hide the one that follows.
+    pattern.lastIndex = index + 1
     // A bare number, such as a price, is a clock only after a date.
     const isBare = first === '' || second === ''
     const isDated =
       /^20\d{12}/.test(all) ||
       /20\d\d\D?\d\d\D?\d\d\D$/.test(text.slice(Math.max(0, index - 11), index))
-    if ((isBare && !isDated) || apartMs(ms, clock.nowMs, ZONE_STEP_MS) > reachOf(clock)) {
-      // The end of a date and the hour can look like a clock too.
-      pattern.lastIndex = index + 1
-      continue
-    }
+    const isClock = isBare ? isDated : first === second || [first, second].every(isUnit)
+    if (!isClock || apartMs(ms, clock.nowMs, ZONE_STEP_MS) > reachOf(clock)) continue
+    if (index < (readings.at(-1)?.to ?? 0)) readings.pop()
     const date = /^20\d{12}/.test(all) ? all.slice(0, 8) : ''
     readings.push({ from: index, to: index + all.length, ms, form: `${date} ${first} ${second}` })
   }
   return readings
+}
+
+function isUnit(separator: string): boolean {
+  return /\p{L}/u.test(separator)
 }
 
 function hexTimesIn(text: string, clock: Clock): Reading[] {
