@@ -26,6 +26,6 @@ body:
     attributes:
       label: Version
       description: What `nsqd --version` prints, and the operating system.
-      placeholder: nsqd v1.3.0 (built w/node26.15.1) (tsq 0.8.0), Debian 12
+      placeholder: nsqd v1.3.0 (built w/node26.15.1) (tsq 0.9.0), Debian 12
     validations:
       required: true

@@ -3,4 +3,4 @@
  *
  * @category Producer
  */
-export const VERSION: string = '0.8.0'
+export const VERSION: string = '0.9.0'

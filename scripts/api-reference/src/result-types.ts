@@ -81,6 +81,7 @@ function visitObject(
   // The type argument of an EventEmitter has the events.
   for (const base of target.getBaseTypes() ?? []) visitObject(base, place, isResult, outer)
   for (const member of type.getProperties().filter(isPublic)) {
+    if (hasInternalKey(member)) continue
     const name = member.name.replace(/^__@(\w+)@\d+$/, '[$1]')
     visit(checker.getTypeOfSymbol(member), `${place}.${name}`, isResult, outer)
   }
@@ -88,6 +89,12 @@ function visitObject(
   if (indexed !== undefined) visit(indexed, `${place}.*`, isResult, outer)
   visitCalls(type.getCallSignatures(), place, isResult, outer)
   visitCalls(type.getConstructSignatures(), `${place}.new`, isResult, outer)
+}
+
+/** The packages export no symbols, so a program can name only those of the language. */
+function hasInternalKey({ name }: ts.Symbol): boolean {
+  const key = /^__@(\w+)@\d+$/.exec(name)?.[1]
+  return key !== undefined && !(key in Symbol)
 }
 
 /** Overloads are counted from the last, so one that is put in front for an opt-in has a place of its own. */
