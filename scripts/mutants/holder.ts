@@ -26,7 +26,7 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
     HOLDER,
     'lease.mayHaveReachedLimit(nowMs)',
     'false',
-    RARE,
+    STAGED,
   ),
   mutant(
     'keeps the slot of a job that it has read late',
@@ -40,21 +40,21 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
     'subscription',
     'this.#maxWaitWithin(Number(value))',
     'this.maxWaitMs',
-    RARE,
+    RUN_LIMIT,
   ),
   mutant(
     'calls a message timed out while its lease holds',
     'message',
     'this.heldLease?.expiryMs(nowMs)',
     'undefined',
-    RARE,
+    STAGED,
   ),
   mutant(
     'forgets why it has given a message back',
     HOLDER,
     'message.watcher.signal.reason',
     'undefined',
-    RARE,
+    STAGED,
   ),
   {
     name: 'holder: nsqd drops a blocked worker before its leases expire',

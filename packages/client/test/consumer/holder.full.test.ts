@@ -56,7 +56,10 @@ function setUp(t: TestContext, isShared = true) {
       },
       deliver: (id: string): Lease => {
         const lease = holder.add(link, Buffer.alloc(12, '0'))
-        const source = { address: name, drop: () => {} } as unknown as MessageSource
+        const source = {
+          address: name,
+          drop: () => holder.respond(lease, undefined),
+        } as unknown as MessageSource
         lease.message = new Message(source, Buffer.alloc(26, id), 0, 26, nowMs, lease)
         holder.checkDelivery(lease)
         return lease
@@ -247,6 +250,42 @@ void test("an aborted message stays unsettled while a loop's body works on it", 
   seen.isInLoopBody = false
   await advance(250)
   assert.equal(message.hasResponded, true)
+})
+
+void test('a message that is given back after its abort stays stale for its handler', async (t) => {
+  const { open, advance } = setUp(t)
+  const a = open('a')
+  const x = a.deliver('x')
+  x.message.disableAutoResponse()
+  const { signal } = x.message
+  a.connection.destroy()
+  await advance(2 * PERIOD_MS)
+  assert.deepEqual([signal.aborted, x.message.hasResponded], [true, true])
+  assert.equal(x.loss, signal.reason)
+})
+
+void test('a message has not timed out while its lease outlasts a disconnection', async (t) => {
+  const { open, advance } = setUp(t)
+  const a = open('a')
+  const { message } = a.deliver('x')
+  await advance(500)
+  a.connection.destroy()
+  await advance(TERMS.graceMs - 250)
+  assert.equal(message.timeUntilTimeoutMs(), 250)
+})
+
+void test('a lease that nsqd may have ended at max_run_time is renewed at every tick', async (t) => {
+  const { holder, open, advance } = setUp(t)
+  const a = open('a')
+  holder.onPause(a.link, 10_000)
+  a.deliver('x')
+  await advance(250)
+  assert.deepEqual(a.reply(), [])
+  await advance(250)
+  assert.deepEqual(a.reply(), ['RENEW x'])
+  a.link.maxRunMs = 10_750
+  await advance(250)
+  assert.deepEqual(a.reply(), ['RENEW x'])
 })
 
 void test('a closing consumer repeats a response that a silent connection has swallowed', async (t) => {

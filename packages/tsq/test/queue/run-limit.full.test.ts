@@ -174,6 +174,26 @@ test("a consumer with leases goes by the channel's present limit, also for a bat
   assert.ok(signals.every(({ aborted }) => aborted))
 })
 
+test("a message that waits for a handler is returned before that uses up the channel's limit", async (t) => {
+  const broker = await openBroker({ inMemory: true })
+  const settings = { max_run_time: `${LIMIT_MS}ms` }
+  await new Admin({ nsqd: broker }).declare('mail', 'send', { settings })
+  const where = { nsqd: broker, topic: 'mail', channel: 'send', leases: true, msgTimeoutMs: 5_000 }
+  const busy = new Consumer({ ...where, maxInFlight: 2, concurrency: 1, closeTimeoutMs: 0 })
+  t.after(async () => {
+    await busy.close()
+    await broker.close()
+  })
+  let running: AbortSignal | undefined
+  busy.run(({ signal }) => new Promise(() => (running ??= signal)))
+  await using producer = new Producer({ nsqd: broker })
+  await producer.publishMany('mail', ['a', 'b'])
+  await until('both deliveries', () => busy.stats.messagesReceived === 2)
+  await using idle = new Consumer(where)
+  const handled = await new Promise((resolve) => idle.run((message) => resolve(message.text())))
+  assert.deepEqual([handled, running!.aborted], ['b', false])
+})
+
 test('a run that was told to stop does not finish its job, although its lease has survived', async (t) => {
   const { queue, runs, started } = await setUp(t, 1)
   await queue.add(0)
