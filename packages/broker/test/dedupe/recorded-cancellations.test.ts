@@ -80,6 +80,8 @@ test('a cancellation holds if its record is withheld by a pause, and then emptie
 test('a frozen or closed log refuses a change, and keeps its messages', async () => {
   const { topic, cancel, restarted } = withJobs()
   const refuses = async (message: RegExp) => {
+    // First, because a cancellation that gets past this check never ends on a closed log.
+    assert.throws(() => topic.own.durability.check(), { name: 'NotDurable', message })
     await assert.rejects(cancel(1), { name: 'NotDurable', message })
     await assert.rejects(promoteMessage(topic, topic.intake.idOf(1)), {
       name: 'NotDurable',
