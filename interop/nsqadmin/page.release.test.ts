@@ -83,7 +83,7 @@ describe('nsqadmin in a browser', () => {
       await page.getByRole('button', { name: 'Pause Channel' }).click()
       const dialog = page.getByRole('dialog')
       await dialog.getByRole('button', { name: 'Pause' }).click()
-      await dialog.getByText('Done: 1 of 1').waitFor()
+      await dialog.getByText('Paused channel orders/billing.').waitFor()
       await dialog.getByRole('button', { name: 'Close' }).click()
       await page.getByRole('button', { name: 'UnPause Channel' }).waitFor()
 

@@ -22,7 +22,7 @@ void suite("our utilities with NSQ's nsqd", { concurrency: 3 }, () => {
       const file = join(repositoryFolder, 'e2e/dist/tools', `${name}.test.js`)
       // A runner inside a runner would report to the outer one, in its own format.
       const { NODE_TEST_CONTEXT: _outer, ...environment } = envWithoutExtraCertificates()
-      const child = spawn(process.execPath, ['--test', file], {
+      const child = spawn(process.execPath, ['--test', '--test-reporter=tap', file], {
         env: { ...environment, TSQ_E2E_NSQD: nsqd },
         stdio: ['ignore', 'pipe', 'inherit'],
         signal: t.signal,

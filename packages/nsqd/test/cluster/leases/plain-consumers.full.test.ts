@@ -115,6 +115,19 @@ test("a shutdown does not wait for another node's connection", async () => {
   assert.deepEqual(consumer.seen(), ['1/1', '2/1'])
 })
 
+test('a shutdown waits for the response of a relay that has yet to learn of the handover', async () => {
+  const { consumer, leader, relay, pass } = await withRunningHandler('relay')
+  relay.coordinator.shards.standsDown = () => true
+  await pass(3_000)
+  relay.clock.pauseFor(1_200)
+  consumer.respond('FIN')
+  void leader.stop()
+  await pass(1_100)
+  assert.equal(leader.clock.isDead, false)
+  await pass(2_000)
+  assert.deepEqual([consumer.seen(), leader.clock.isDead], [['1/1', '2/1'], true])
+})
+
 test('the last node to stop waits for the handlers of a former leader', async () => {
   const { cluster, consumer, leader, relay, other, pass } = await withRunningHandler('leader')
   await moveTo(cluster, other)
