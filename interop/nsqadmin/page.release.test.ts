@@ -85,7 +85,7 @@ describe('nsqadmin in a browser', () => {
       await dialog.getByRole('button', { name: 'Pause' }).click()
       await dialog.getByText('Paused channel orders/billing.').waitFor()
       await dialog.getByRole('button', { name: 'Close' }).click()
-      await page.getByRole('button', { name: 'UnPause Channel' }).waitFor()
+      await page.getByRole('button', { name: 'Resume Channel' }).waitFor()
 
       await page.goto(`http://${admin}/nodes`)
       await page.getByRole('link', { name: 'clicks#ephemeral' }).click()

@@ -1,4 +1,4 @@
-// Tested with PocketBase 0.36.0, built from its examples/base.
+// Tested with PocketBase 0.40.4, built from its examples/base.
 
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
