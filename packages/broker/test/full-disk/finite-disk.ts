@@ -5,7 +5,7 @@ import { DATA_PATH } from '../support/manual-broker.ts'
 import { RecordingFiles } from '../support/recording-files.ts'
 import { StoredFile, StoredFolder, type StoredNode } from '../support/stored-nodes.ts'
 
-const BLOCK_BYTES = 4_096
+export const BLOCK_BYTES = 4_096
 
 /** A disk of a given size that allocates whole blocks, and can show what a crash would leave. */
 export class FiniteDisk extends RecordingFiles {

@@ -5,5 +5,5 @@ import { SEED } from '@tsq/testing'
 import { runScenario } from './scenario.ts'
 
 test('consumers empty a small full disk', async () => {
-  await runScenario(SEED, 1_024)
+  await runScenario(SEED, { diskKib: 1_024 })
 })

@@ -18,7 +18,7 @@ import type { BrokerOptions } from '../../src/settings/options.ts'
 import { PublishFailure } from '../../src/log/outcomes.ts'
 import { CHANNEL, DATA_PATH, ManualBroker, TOPIC } from '../support/manual-broker.ts'
 import type { Change, RecordingFiles } from '../support/recording-files.ts'
-import { FiniteDisk } from './finite-disk.ts'
+import { BLOCK_BYTES, FiniteDisk } from './finite-disk.ts'
 
 const KIB = 1024
 const KEYS = 20
@@ -26,9 +26,16 @@ const DEAD = `${TOPIC}.${CHANNEL}.dead`
 const MAX_IDLE_SECONDS = 30
 const MAX_CRASHES = 6
 
-/** Returns how many messages were published. @param diskKib the size of the disk, or else random. */
-export async function runScenario(seed: number, diskKib?: number): Promise<number> {
-  const scenario = new Scenario(new Random(seed), diskKib)
+interface Options {
+  /** The size of the disk, or else random. */
+  readonly diskKib?: number
+  /** With so few free blocks, compaction may need outside help. */
+  readonly excusedBlocks?: number
+}
+
+/** Returns how many messages were published. */
+export async function runScenario(seed: number, options: Options = {}): Promise<number> {
+  const scenario = new Scenario(new Random(seed), options)
   try {
     return await scenario.run()
   } catch (cause) {
@@ -81,17 +88,19 @@ class Scenario {
   readonly plan: Plan
   readonly #random: Random
   readonly #disk: FiniteDisk
+  readonly #excusedBlocks: number
   /** Acknowledged and not finished. */
   readonly #pending = new Set<number>()
   readonly #failing = new Set<number>()
   readonly #lastOfKey = new Map<number, number>()
   readonly #crashes: Crash[] = []
   #changes = 0
-  #hasHadFreeBlock = false
+  #mostFreeBytes = 0
   #published = 0
   #broker: ManualBroker
 
-  constructor(random: Random, diskKib: number | undefined) {
+  constructor(random: Random, { diskKib, excusedBlocks = 1 }: Options) {
+    this.#excusedBlocks = excusedBlocks
     this.plan = planOf(random, diskKib)
     this.#random = random
     this.#disk = new FiniteDisk(this.plan.diskBytes)
@@ -108,7 +117,7 @@ class Scenario {
     if (filledBy !== 'publishers') this.#disk.fillUp()
     if (restarts || filledBy === 'a release without a reserve') await this.#restart()
     this.#disk.onChange = (change) => {
-      this.#hasHadFreeBlock ||= this.#disk.space().freeBytes > 0
+      this.#mostFreeBytes = Math.max(this.#mostFreeBytes, this.#disk.space().freeBytes)
       this.#mayCrash(change)
     }
     if (restarts) {
@@ -185,12 +194,12 @@ class Scenario {
     consumer.leave()
   }
 
-  /** The disk has no ballast and no index file, and has had no free block since it filled. */
+  /** The disk has no ballast and no index file, and has had next to no room since it filled. */
   get #hasNoRoomToBegin(): boolean {
     return (
       this.plan.filledBy === 'a release without a reserve' &&
-      !this.#hasHadFreeBlock &&
-      this.#disk.space().freeBytes === 0 &&
+      Math.max(this.#mostFreeBytes, this.#disk.space().freeBytes) <=
+        this.#excusedBlocks * BLOCK_BYTES &&
       !this.#disk.list(`${DATA_PATH}/topics/${TOPIC}`).some((name) => name.endsWith('.index'))
     )
   }
