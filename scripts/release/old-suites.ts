@@ -4,7 +4,16 @@
 // in a copy of the release replaces them all.
 
 import { spawnSync } from 'node:child_process'
-import { appendFileSync, existsSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
+import {
+  appendFileSync,
+  existsSync,
+  globSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
@@ -71,6 +80,15 @@ function replaceWithLink(file: string, target: string): void {
   symlinkSync(target, file)
 }
 
+/** As a user must after an upgrade, if the library needs a newer Go or newer modules. */
+function tidyGoModules(copy: string): void {
+  for (const file of globSync('{examples,interop}/**/go.mod', { cwd: copy })) {
+    const module = path.join(copy, file)
+    if (readFileSync(module, 'utf8').includes('/clients/go'))
+      runStep(path.dirname(module), 'go', 'mod', 'tidy')
+  }
+}
+
 /** Returns the exit code. */
 function main(): number {
   const { values, positionals } = parseCommandLine()
@@ -96,6 +114,7 @@ function main(): number {
       rmSync(path.join(copy, file), { recursive: true, force: true })
       runStep(ROOT, 'cp', '-a', file, copy)
     }
+    if (values.libraries) tidyGoModules(copy)
     // The container tests read every file that git lists, which a link to a folder is not.
     appendFileSync(path.join(copy, '.gitignore'), `\n/${COMMANDS}\n`)
     const jobs = values.jobs === undefined ? [] : [`--jobs=${values.jobs}`]
