@@ -45,7 +45,7 @@ test('a queue works with one HTTP address for all nodes, and TCP to one of them'
   urls.length = 0
   for (const id of ids) assert.equal((await queue.find(id))?.state, 'delayed')
   assert.equal(await queue.find('unknown'), undefined)
-  assert.equal(urls.filter((url) => /^\/message\?.*cluster=true/.test(url)).length, 13)
+  assert.equal(urls.filter((url) => url.startsWith('/calls')).length, 13)
   // The others are the occasional look for new nodes.
   assert.ok(urls.length < 2 * 13, urls.join('\n'))
 
