@@ -89,12 +89,16 @@ function debian(): Promise<string> {
   })
 }
 
-/** Debian with conda-forge's Node 26. As in the official image, arguments that are no command go to Node. */
-async function nodeImage(): Promise<Image> {
+/**
+ * Debian with conda-forge's build of the Node that the Dockerfile in `context` names. As in the
+ * official image, arguments that are no command go to Node.
+ */
+async function nodeImage(context: string = repositoryFolder): Promise<Image> {
+  const major = nodeMajorOf(context)
   requireTools('micromamba')
   const recipe = `
     tar -xf "$2"
-    micromamba create -y -q -p "$1/opt/node" --relocate-prefix /opt/node --always-copy -c conda-forge nodejs=26
+    micromamba create -y -q -p "$1/opt/node" --relocate-prefix /opt/node --always-copy -c conda-forge nodejs=${major}
     rm -rf opt/node/{conda-meta,include,share} opt/node/lib/*.a
     ln -s /opt/node/bin/{node,npm,npx} usr/local/bin
     echo prefix=/usr/local >opt/node/lib/node_modules/npm/npmrc
@@ -102,7 +106,14 @@ async function nodeImage(): Promise<Image> {
     printf '%s\\n' '#!/bin/sh' 'command -v -- "$1" >/dev/null || exec node "$@"' 'exec "$@"' |
       install /dev/stdin usr/local/bin/docker-entrypoint.sh`
   const settings = ['ENTRYPOINT ["docker-entrypoint.sh"]', 'CMD ["node"]']
-  return standIn('docker.io/library/node:26-slim', settings, recipe, await debian())
+  return standIn(`docker.io/library/node:${major}-slim`, settings, recipe, await debian())
+}
+
+function nodeMajorOf(context: string): string {
+  const file = join(context, 'Dockerfile')
+  const major = /^FROM node:(\d+)-slim/m.exec(readFileSync(file, 'utf8'))?.[1]
+  if (major === undefined) throw new Error(`${file} does not start from node:<major>-slim`)
+  return major
 }
 
 /** nats-server and BusyBox, which is also what gives Alpine its shell and wget. */
@@ -145,7 +156,7 @@ export async function prometheusImage(): Promise<Image> {
  * registry and certificate authorities through mounts, so the image contains neither.
  */
 async function buildOnNode(name: string, context: string, work: string): Promise<void> {
-  await podman('load', '--quiet', `--input=${(await nodeImage()).archive}`)
+  await podman('load', '--quiet', `--input=${(await nodeImage(context)).archive}`)
   const downloads = join(imagesFolder, 'npm')
   mkdirSync(downloads, { recursive: true })
   const authorities = process.env['NODE_EXTRA_CA_CERTS']
@@ -181,7 +192,7 @@ export async function tsqImage(checkout: string = repositoryFolder): Promise<Ima
     .toSorted()
     .flatMap((file) => [file, readFileSync(join(checkout, file))])
   const chosen = checkout === repositoryFolder ? process.env['TSQ_IMAGE_TAG'] : undefined
-  const tag = chosen ?? hash(basename((await nodeImage()).archive), ...sources)
+  const tag = chosen ?? hash(basename((await nodeImage(checkout)).archive), ...sources)
   const name = `localhost/tsq:${tag}`
   return cached(name, tag, (work) => {
     if (chosen !== undefined) throw new Error(`TSQ_IMAGE_TAG: no image ${tag} in ${imagesFolder}`)
