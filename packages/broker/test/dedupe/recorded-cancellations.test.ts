@@ -80,7 +80,7 @@ test('a cancellation holds if its record is withheld by a pause, and then emptie
 test('a frozen or closed log refuses a change, and keeps its messages', async () => {
   const { topic, cancel, restarted } = withJobs()
   const refuses = async (message: RegExp) => {
-    // First, because a cancellation that gets past this check never ends on a closed log.
+    // Test the check directly, because without it a cancellation on a closed log would hang.
     assert.throws(() => topic.own.durability.check(), { name: 'NotDurable', message })
     await assert.rejects(cancel(1), { name: 'NotDurable', message })
     await assert.rejects(promoteMessage(topic, topic.intake.idOf(1)), {

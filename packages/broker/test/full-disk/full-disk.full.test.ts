@@ -11,9 +11,9 @@ test('consumers empty a full disk, whatever filled it, and nothing is lost', asy
 })
 
 test('compaction continues with one free block, if the copies fit into the block of the cut', async () => {
-  await runScenario(10620451, { excusedBlocks: 0 })
+  await runScenario(10620451)
 })
 
 test('if one free block is too little, freeing what the log asks for is enough', async () => {
-  await runScenario(9090049)
+  await runScenario(9090049, { excusedBlocks: 1 })
 })

@@ -29,7 +29,7 @@ const MAX_CRASHES = 6
 interface Options {
   /** The size of the disk, or else random. */
   readonly diskKib?: number
-  /** With so few free blocks, compaction may need outside help. */
+  /** With at most this many free blocks, compaction may need the operator to free space. */
   readonly excusedBlocks?: number
 }
 
@@ -99,7 +99,7 @@ class Scenario {
   #published = 0
   #broker: ManualBroker
 
-  constructor(random: Random, { diskKib, excusedBlocks = 1 }: Options) {
+  constructor(random: Random, { diskKib, excusedBlocks = 0 }: Options) {
     this.#excusedBlocks = excusedBlocks
     this.plan = planOf(random, diskKib)
     this.#random = random
@@ -194,7 +194,7 @@ class Scenario {
     consumer.leave()
   }
 
-  /** The disk has no ballast and no index file, and has had next to no room since it filled. */
+  /** The disk has no ballast and no index file, and has had at most the excused blocks free since it filled. */
   get #hasNoRoomToBegin(): boolean {
     return (
       this.plan.filledBy === 'a release without a reserve' &&
