@@ -90,6 +90,7 @@ export function openDriver(language: Language, queue: Queue, address: string): D
       const { value: line = '{"message":"its driver has exited"}' } = await lines.next()
       const { value, message } = JSON.parse(line) as { value?: Measured; message?: string }
       if (value === undefined) throw new Error(`${series.op} in ${language}: ${message}`)
+      if (value.made === 0) throw new Error(`${series.op} in ${language}: no call was made`)
       return value
     },
     [Symbol.dispose]: () => void child.stdin.end(),

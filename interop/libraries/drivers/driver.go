@@ -52,6 +52,7 @@ var postponed sync.Map
 
 type command struct {
 	tsq.AddOptions
+	// Its IDs serve the other calls too. A second field of that name would hide them from a measurement.
 	measurement
 	Call, Hex, Channel string
 	Data               json.RawMessage
@@ -66,7 +67,6 @@ type command struct {
 	Jobs, Children     []command
 	Cron               string
 	AtMs               int64
-	IDs                []string
 	WaitMs             time.Duration
 	Cancels            bool
 }
