@@ -82,7 +82,7 @@ test('the page shows the failover of a dead node until it completes', async (t) 
     assert.equal(await page.getByText('localhost').count(), 0)
 
     await dying.lose()
-    await reads('lost', /ECONNREFUSED/)
+    await reads('lost', /^localhost:\d+ is missing.*ECONNREFUSED/)
     await reads(
       'silent',
       /^localhost:\d+ has stopped sending heartbeats\. Unless it recovers, another node adopts its replicated messages/,
