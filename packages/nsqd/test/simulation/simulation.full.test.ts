@@ -16,3 +16,7 @@ test('the invariants hold for 1,000 seeds', async () => {
 test('status names a topic whose publish fails behind that of another topic', async () => {
   assert.equal(await problemOf(scenarioOf(80402064)), undefined)
 })
+
+test('a cancellation is refused if a shutdown on a full disk cannot save it', async () => {
+  assert.equal(await problemOf(scenarioOf(9094543)), undefined)
+})

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 
-import { PublishFailure, type TopicRule } from '@tsq/broker'
+import { NotDurable, PublishFailure, type TopicRule } from '@tsq/broker'
 import { StreamLink } from '@tsq/cluster/testing'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
@@ -249,12 +249,15 @@ export class Simulation {
   }
 
   /** Models an HTTP request to a machine's process. If the process dies, no response arrives. */
-  request<T>({ process }: Machine, response: Promise<T>, take: (response: T) => void): void {
+  request<T>(machine: Machine, response: Promise<T>, take: (response: T) => void): void {
+    const { process } = machine
     const onResponse = (value: T): void => {
       if (!process!.isDead) take(value)
     }
     const fail = (error: Error): void => {
       if (process!.isDead || error instanceof PublishFailure) return
+      // A shutdown on a disk that fails leaves the outcome unknown, which nsqd reports with a 503.
+      if (error instanceof NotDurable && machine.lastFaultMs === Infinity) return
       this.model.violate('nsqd has no internal error', error.stack!)
     }
     response.then(onResponse, fail)
