@@ -195,7 +195,8 @@ export class Stage {
   async untilNoAlarm(): Promise<void> {
     const endMs = performance.now() + RECOVERY.timeoutMs
     for (; ; await sleep(STATUS_INTERVAL_MS)) {
-      const alarms = falseAlarms(await this.status(), this.faults, performance.now())
+      const output = await this.status()
+      const alarms = falseAlarms(output, this.faults, this.#syncFailures, performance.now())
       if (alarms.length === 0) return
       if (performance.now() > endMs) return this.note('status', `a false alarm: ${alarms[0]}`)
     }

@@ -8,7 +8,7 @@ import {
 } from '../../partitions/limping/verdict/advice.ts'
 import type { Interval, Pause } from '../../partitions/limping/verdict/pauses.ts'
 import type { TimedEvent } from './messages.ts'
-import type { Fault, Violation } from './record.ts'
+import { type Fault, LOCAL_TOPIC, type MachineInterval, type Violation } from './record.ts'
 
 /** A refusal must be reported for at least this long. */
 const RECENT_MS = 60_000
@@ -16,6 +16,13 @@ const RECENT_MS = 60_000
 const LOST_RECORDS_MS = 300_000
 const LOST_RECORDS =
   /^PROBLEM_LOGGED: .*(records of finished messages up to \S+ are deleted early|messages end without a record)/
+/**
+ * A power cut can tear a segment that is no longer the last, and nsqd cannot tell that from damage.
+ * Only the local topic is neither synced nor replicated. Its messages have their own verdict.
+ */
+const TORN_SEGMENT = new RegExp(
+  String.raw`^PROBLEM_LOGGED: machine-(\d)\S* logged 1 error, .*: TOPIC\(${LOCAL_TOPIC}\): skipped damaged data: .* contain no valid batch$`,
+)
 
 export interface Expectation {
   readonly culprits: readonly Names[]
@@ -43,12 +50,24 @@ export function alarmsIn(output: string): string[] {
     .map(({ code, cause }) => `${code}: ${cause}`)
 }
 
-/** A cluster that has recovered may warn only of the records that a recent full disk has cost. */
-export function falseAlarms(output: string, faults: readonly Fault[], nowMs: number): string[] {
+/**
+ * A cluster that has recovered may warn only of the records that a recent full disk has cost, and of
+ * a torn segment on a machine that has lost unsynced writes.
+ */
+export function falseAlarms(
+  output: string,
+  faults: readonly Fault[],
+  syncFailures: readonly MachineInterval[],
+  nowMs: number,
+): string[] {
   const wasFull = faults.some(
     ({ fillsDisk, endMs }) => fillsDisk === true && nowMs < endMs + LOST_RECORDS_MS,
   )
-  return alarmsIn(output).filter((alarm) => !(wasFull && LOST_RECORDS.test(alarm)))
+  const isTorn = (alarm: string): boolean =>
+    syncFailures.some(({ machine }) => String(machine) === TORN_SEGMENT.exec(alarm)?.[1])
+  return alarmsIn(output).filter(
+    (alarm) => !(wasFull && LOST_RECORDS.test(alarm)) && !isTorn(alarm),
+  )
 }
 
 /** One run of `tsq status`. */

@@ -204,7 +204,24 @@ describe('the judge of tsq status', () => {
     ] as const
     const counts = cases.map(([cause, fillsDisk, at]) => {
       const output = report('warning', cause, '', 'PROBLEM_LOGGED')
-      return falseAlarms(output, [fault(0, 10, { fillsDisk })], at * 1_000).length
+      return falseAlarms(output, [fault(0, 10, { fillsDisk })], [], at * 1_000).length
+    })
+    assert.deepEqual(counts, [0, 1, 1, 1])
+  })
+
+  it('allows a torn segment of the local topic only on a machine that has lost unsynced writes', () => {
+    const cases = [
+      [1, '1 error', 'clicks'],
+      [2, '1 error', 'clicks'],
+      [1, '2 errors', 'clicks'],
+      [1, '1 error', 'jobs'],
+    ] as const
+    const counts = cases.map(([machine, errors, topic]) => {
+      const cause =
+        `machine-1.test:4151 logged ${errors}, the last 3 min ago: TOPIC(${topic}): ` +
+        'skipped damaged data: bytes 4932-5042 of 0000000000001285.log contain no valid batch'
+      const output = report('warning', cause, '', 'PROBLEM_LOGGED')
+      return falseAlarms(output, [], [{ machine, startMs: 0, endMs: 1 }], 200_000).length
     })
     assert.deepEqual(counts, [0, 1, 1, 1])
   })
