@@ -17,6 +17,6 @@ test('status names a topic whose publish fails behind that of another topic', as
   assert.equal(await problemOf(scenarioOf(80402064)), undefined)
 })
 
-test('a cancellation is refused if a shutdown on a full disk cannot save it', async () => {
-  assert.equal(await problemOf(scenarioOf(9094543)), undefined)
+test('a shutdown may refuse a cancellation on a full disk, or a return of dead letters', async () => {
+  for (const seed of [9094543, 9092126]) assert.equal(await problemOf(scenarioOf(seed)), undefined)
 })

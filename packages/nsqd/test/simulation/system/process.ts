@@ -41,6 +41,7 @@ export interface ProcessOptions {
 /** An nsqd without ports, from its start to its death. */
 export class Process {
   isDead = false
+  isStopping = false
   readonly nodeId: number
   readonly clock: SteppedClock
   readonly disk: Disk
@@ -122,6 +123,7 @@ export class Process {
 
   /** Shuts down gracefully, as nsqd does. */
   async stop(): Promise<void> {
+    this.isStopping = true
     this.flow.close()
     this.replication?.beginStop()
     this.broker.turn.run()

@@ -249,15 +249,14 @@ export class Simulation {
   }
 
   /** Models an HTTP request to a machine's process. If the process dies, no response arrives. */
-  request<T>(machine: Machine, response: Promise<T>, take: (response: T) => void): void {
-    const { process } = machine
+  request<T>({ process }: Machine, response: Promise<T>, take: (response: T) => void): void {
     const onResponse = (value: T): void => {
       if (!process!.isDead) take(value)
     }
     const fail = (error: Error): void => {
       if (process!.isDead || error instanceof PublishFailure) return
-      // A shutdown on a disk that fails leaves the outcome unknown, which nsqd reports with a 503.
-      if (error instanceof NotDurable && machine.lastFaultMs === Infinity) return
+      // A log that closes may be unable to keep the change, which nsqd reports with a 503.
+      if (error instanceof NotDurable && process!.isStopping) return
       this.model.violate('nsqd has no internal error', error.stack!)
     }
     response.then(onResponse, fail)
