@@ -3,6 +3,7 @@ import {
   deadTopicName,
   doAll,
   type DeadLetterSelector,
+  NotDurable,
   parseFailure,
   parseWhere,
   DeadLetterQueue,
@@ -164,4 +165,8 @@ function returnDeadLetters(
     ids,
   )
   sim.request(sim.machines[0]!, response, (taken) => deadLetterReturn.answered(taken))
+  // As after a kill, a shutdown may keep the dead letters although it has republished their messages.
+  response.catch((error: unknown) => {
+    if (error instanceof NotDurable) owner.mayHaveExtraMessages = true
+  })
 }
