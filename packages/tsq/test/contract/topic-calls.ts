@@ -97,7 +97,13 @@ export class TopicCalls {
   async #createTopic(): Promise<Answer> {
     const { topic, layout } = this.#setup
     const { settings, orderBy = 'off', partitions = 1 } = this.#script
-    const all = { ...settings, order_by: orderBy, ...(layout === 'partitioned' && { partitions }) }
+    const all = {
+      ...settings,
+      order_by: orderBy,
+      ...(layout === 'partitioned' && { partitions }),
+      // Otherwise `order_by` or `dedupe_by` would give the new topic partitions.
+      ...(layout === 'replicated' && { partitions: 0 }),
+    }
     return pick(await this.#admin.setTopicSettings(topic, all))
   }
 
