@@ -34,8 +34,11 @@ export interface Plan {
   readonly runs: Run[]
   /** Whether anyone has tried to cancel it. */
   isCancelled: boolean
-  /** Set once a stop is confirmed. `run` was running from before the call until then. */
-  stop?: { readonly atMs: number; readonly run: Run | undefined }
+  /**
+   * Set once a stop is confirmed. `run` was running from before the call until then. `metRun` says
+   * whether nsqd knew that: a crash may undo a delivery before its worker hears of that.
+   */
+  stop?: { readonly atMs: number; readonly run: Run | undefined; readonly metRun: boolean }
   /** The first answer that a caller has got, as JSON. */
   answer?: string
   waiting?: Promise<unknown> | undefined
@@ -100,17 +103,19 @@ export class Ledger {
     history.check(answer === undefined, 'a job does not run after its end was told', id)
     const isOnItsWay = stop && !stop.run && this.#loop.now() < stop.atMs + DELIVERY_MS
     history.check(stop === undefined || isOnItsWay === true, 'a stopped job never runs again', id)
-    const stopping = this.plans.find((one) => one.key === key && one.stop?.run?.state === 'running')
+    const stopping = this.plans.find(
+      (one) => one.key === key && one.stop?.metRun === true && one.stop.run?.state === 'running',
+    )
     history.check(!stopping, 'a stopped run keeps its key', `${id} beside ${stopping?.id}`)
   }
 
   /** @param run the job's active run when the call began. */
-  onStopped(plan: Plan, run: Run | undefined): void {
+  onStopped(plan: Plan, run: Run | undefined, metRun: boolean): void {
     trace(`the stop of ${plan.id} is confirmed`)
     // A crash may undo a delivery, and the stop then meets a job that is waiting, or its next run.
     const hasLostLease = run?.signal.aborted === true && !/cancel/.test(String(run.signal.reason))
     const isSure = run?.state === 'running' && run === plan.runs.at(-1) && !hasLostLease
-    plan.stop ??= { atMs: this.#loop.now(), run: isSure ? run : undefined }
+    plan.stop ??= { atMs: this.#loop.now(), run: isSure ? run : undefined, metRun }
   }
 
   onProgress({ id, number, runs }: Plan, progress: Report | undefined): void {

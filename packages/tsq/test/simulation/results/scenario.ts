@@ -132,7 +132,8 @@ class Scenario {
     plan.isCancelled = true
     // A call may fail during a fault, and then promises nothing.
     const result = await this.#caller.cancel(plan.id, { running: true }).catch(trace)
-    if (result === 'stopping' || result === 'cancelled') this.#ledger.onStopped(plan, run)
+    if (result === 'stopping' || result === 'cancelled')
+      this.#ledger.onStopped(plan, run, result === 'stopping')
   }
 
   async #stopWhileCalm(): Promise<void> {
@@ -140,6 +141,7 @@ class Scenario {
     const plan = await this.#add({ durationMs: 30_000, throws: 0 })
     while (plan.runs.length === 0) await loop.sleep(100)
     await this.#stop(plan)
+    this.#ledger.history.check(plan.stop?.metRun === true, 'a stop meets the running job', plan.id)
     await loop.sleep(STOP_MS)
     this.#ledger.history.check(plan.runs[0]!.signal.aborted, 'a handler is told within a second')
   }
