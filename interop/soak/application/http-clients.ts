@@ -111,7 +111,7 @@ export class HttpClients {
     }
   }
 
-  /** The local topic has no `dedupe_by`, with which `tsq cluster grow` would try to move it, and so no publish ids. */
+  /** Cancels by message id on the local topic, and by publish id on the partitioned one. */
   async #cancel(target: Target, message: HttpMessage, messageId: string): Promise<void> {
     const { topic, id } = message
     const subject = topic === LOCAL_TOPIC ? `id=${messageId}` : `publish_id=${id}&cluster=true`

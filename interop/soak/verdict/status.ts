@@ -12,10 +12,14 @@ import { type Fault, LOCAL_TOPIC, type MachineInterval, type Violation } from '.
 
 /** A refusal must be reported for at least this long. */
 const RECENT_MS = 60_000
-/** A node warns for this long that a full disk has cost records of finished jobs. */
-const LOST_RECORDS_MS = 300_000
+/**
+ * A node warns for this long that a full disk has cost records of finished jobs. It warns of lost
+ * ids for `dedupe_for`, whose default is the same.
+ */
+const LOSSES_MS = 300_000
 const LOST_RECORDS =
   /^PROBLEM_LOGGED: .*(records of finished messages up to \S+ are deleted early|messages end without a record)/
+const LOST_IDS = new RegExp(`^DELETED_EARLY: .* of topic ${LOCAL_TOPIC} .* despite dedupe_for$`)
 /**
  * A power cut can tear a segment that is no longer the last, and nsqd cannot tell that from damage.
  * Only the local topic is neither synced nor replicated. Its messages have their own verdict.
@@ -51,8 +55,8 @@ export function alarmsIn(output: string): string[] {
 }
 
 /**
- * A cluster that has recovered may warn only of the records that a recent full disk has cost, and of
- * a torn segment on a machine that has lost unsynced writes.
+ * A cluster that has recovered may warn only of the records and ids that a recent full disk has cost,
+ * and of a torn segment on a machine that has lost unsynced writes.
  */
 export function falseAlarms(
   output: string,
@@ -61,12 +65,12 @@ export function falseAlarms(
   nowMs: number,
 ): string[] {
   const wasFull = faults.some(
-    ({ fillsDisk, endMs }) => fillsDisk === true && nowMs < endMs + LOST_RECORDS_MS,
+    ({ fillsDisk, endMs }) => fillsDisk === true && nowMs < endMs + LOSSES_MS,
   )
   const isTorn = (alarm: string): boolean =>
     syncFailures.some(({ machine }) => String(machine) === TORN_SEGMENT.exec(alarm)?.[1])
   return alarmsIn(output).filter(
-    (alarm) => !(wasFull && LOST_RECORDS.test(alarm)) && !isTorn(alarm),
+    (alarm) => !(wasFull && (LOST_RECORDS.test(alarm) || LOST_IDS.test(alarm))) && !isTorn(alarm),
   )
 }
 

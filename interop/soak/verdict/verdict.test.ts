@@ -209,6 +209,23 @@ describe('the judge of tsq status', () => {
     assert.deepEqual(counts, [0, 1, 1, 1])
   })
 
+  it("accepts the warning of the local topic's lost ids, for five minutes after a full disk", () => {
+    const cases = [
+      ['clicks', true, 309],
+      ['clicks', true, 310],
+      ['clicks', false, 20],
+      ['receipts', true, 20],
+    ] as const
+    const counts = cases.map(([topic, fillsDisk, at]) => {
+      const cause =
+        `a full disk on machine-1.test:4151 has deleted the finished messages of topic ${topic} up to noon: ` +
+        'after a restart their duplicates are stored again despite dedupe_for'
+      const output = report('warning', cause, '', 'DELETED_EARLY')
+      return falseAlarms(output, [fault(0, 10, { fillsDisk })], [], at * 1_000).length
+    })
+    assert.deepEqual(counts, [0, 1, 1, 1])
+  })
+
   it('allows a torn segment of the local topic only on a machine that has lost unsynced writes', () => {
     const cases = [
       [1, '1 error', 'clicks'],
