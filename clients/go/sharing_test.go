@@ -32,7 +32,8 @@ type socketStage struct {
 	requests, connections atomic.Int64
 }
 
-// The server never responds to a request with the text "hang", and refuses one with "bad".
+// The server never responds to a request with the text "hang", and refuses one with "refused".
+// Neither text is hexadecimal, so no random id contains it.
 // Unless a call for the id "slow" is alone, it has to be repeated.
 func newSocketStage(t *testing.T) (s *socketStage, hanging chan struct{}) {
 	t.Parallel()
@@ -50,7 +51,7 @@ func newSocketStage(t *testing.T) (s *socketStage, hanging chan struct{}) {
 		case bytes.Contains(body, []byte("hang")):
 			hanging <- struct{}{}
 			<-r.Context().Done()
-		case bytes.Contains(body, []byte(`"bad`)):
+		case bytes.Contains(body, []byte(`"refused`)):
 			http.Error(w, `{"message":"TOPIC_FULL"}`, http.StatusServiceUnavailable)
 		default:
 			r.Body = io.NopCloser(bytes.NewReader(body))
@@ -130,7 +131,7 @@ func TestALoneAddSharesNothingAndSurvivesAClosedConnection(t *testing.T) {
 func TestConcurrentAddsKeepTheirOwnResults(t *testing.T) {
 	s, hanging := newSocketStage(t)
 	must(s.queue.Add(background, "first", &tsq.AddOptions{ID: "taken"}))
-	ids := []string{"a", "taken", "bad", "b", "c"}
+	ids := []string{"a", "taken", "refused", "b", "c"}
 	outcomes := s.together(t, hanging, ids, func(ctx context.Context, id string) string {
 		added, err := s.queue.Add(ctx, id, &tsq.AddOptions{ID: id})
 		return fmt.Sprint(added.Status, err != nil && strings.Contains(err.Error(), "TOPIC_FULL"))
