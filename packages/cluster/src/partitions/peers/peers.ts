@@ -164,8 +164,20 @@ export class Peers {
   lacking(feature: (typeof FEATURES)[number]): string[] {
     const nowMs = this.#clock.now()
     const refused = [...this.#refused].filter(([, { untilMs }]) => untilMs > nowMs)
-    const peers = this.all.filter(({ features }) => !features.includes(feature))
+    const peers = this.all.filter(
+      (status) => !status.features.includes(feature) && !this.#isRestarted(status),
+    )
     return [...peers.map(({ address }) => address), ...refused.map(([address]) => address)]
+  }
+
+  /** Whether another process has started at this node's address since its last announcement, as in an upgrade. */
+  #isRestarted({ id, address }: Status): boolean {
+    return this.others.some(
+      (next) =>
+        next.address === address &&
+        next.id !== id &&
+        this.heardMs(next.id) - next.upMs > this.heardMs(id),
+    )
   }
 
   /** The node with the highest term of the shard. */
