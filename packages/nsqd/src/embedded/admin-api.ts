@@ -65,7 +65,7 @@ export function embeddedRoutes(
     callsRoute(jobHost, calls),
     watchRoute(jobHost, calls),
     strict(declareRoute({ broker, slicer, schedules })),
-    strict(replaceRoute({ broker, options })),
+    strict(replaceRoute({ broker, options }, calls)),
     strict(messageRoute({ broker, slicer, statsSource })),
     strict(listRoute({ broker, slicer, statsSource })),
     strict(countsRoute({ broker })),

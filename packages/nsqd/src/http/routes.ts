@@ -37,6 +37,7 @@ import { growRoute } from './admin/grow-route.ts'
 /** All HTTP routes of nsqd. */
 export function nsqdRoutes(nsqd: HttpHost): Route[] {
   const ignored = new IgnoredInput(nsqd.logger)
+  const calls = new JobCalls(nsqd, new Cluster(nsqd, askByRoutes(nsqd)))
   const routes = [
     ...statusRoutes(nsqd),
     metricsRoute(nsqd),
@@ -53,7 +54,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...scheduleRoutes(nsqd).map(oncePerRequestId),
     growRoute(nsqd),
     declareRoute(nsqd),
-    replaceRoute(nsqd),
+    replaceRoute(nsqd, calls),
     listRoute(nsqd),
     countsRoute(nsqd),
     promoteRoute(nsqd),
@@ -63,7 +64,6 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     .map((route) => checkStandalone(route, nsqd))
     .map((route) => warnOfLocalTimes(route, nsqd.logger))
     .map((route) => strict(ignored.watch(checkGivenValues(route, nsqd.logger), inputOf(route))))
-  const calls = new JobCalls(nsqd, new Cluster(nsqd, askByRoutes(nsqd)))
   // These refuse all input that they do not read.
   const ofJobs = [callsRoute(nsqd, calls), watchRoute(nsqd, calls)]
   return [...routes, ...ofJobs, ...consumerRoutes(nsqd.httpConsumers, nsqd)]

@@ -20,6 +20,7 @@ import { type TopicName, withHeaders } from '@tsq/protocol'
 
 import { messageRoute } from '../../src/http/admin/message-route.ts'
 import { listRoute } from '../../src/http/jobs/list-route.ts'
+import { JobCalls } from '../../src/jobs/job-calls.ts'
 import { replaceRoute } from '../../src/http/jobs/replace-route.ts'
 import { TOPIC } from '../cluster/simulation/clients.ts'
 import type { SimulatedCluster } from '../cluster/simulation/cluster.ts'
@@ -210,7 +211,8 @@ for (const [response, expected] of [
 test('a replacement with if_id applies only to that message, through any node', async () => {
   const cluster = await clusterWith(TRACKED)
   const replace = async ({ broker }: SimulatedCluster['listening'][number], ifId?: string) => {
-    const route = replaceRoute({ broker, options: LIMITS } as never)
+    const host = { broker, options: LIMITS } as never
+    const route = replaceRoute(host, new JobCalls(host))
     const params = { topic: TOPIC, publish_id: 'a', ...(ifId !== undefined && { if_id: ifId }) }
     const request = { query: new Map(Object.entries(params)), body: Buffer.from('{"body":"1"}') }
     const reply = await cluster.timeline.wait(Promise.resolve(route.handle(request as never)))

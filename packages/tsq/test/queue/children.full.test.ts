@@ -151,6 +151,25 @@ for (const [name, disturb] of Object.entries(DISTURBANCES)) {
   }
 }
 
+for (const name of ['embedded', 'independent', 'replicated', 'partitioned']) {
+  test(`${name}: nsqd refuses an edit that would take a parent out of its family`, () =>
+    inSetup(SETUPS[name]!, async (queue, setup, process) => {
+      using admin = new Admin(setup.admin)
+      const edit = async (id: string) => {
+        const { id: ifId } = await admin.findMessage('jobs', { publishId: id })
+        return (await admin.replace('jobs', id, '{}', { ifId })).result
+      }
+      for (const id of DOCS) {
+        await queue.add(id, familyOf(id, 2))
+        await assert.rejects(edit(id), /out of its family/)
+      }
+      await queue.add({}, { id: 'alone', delay: '1h' })
+      assert.equal(await edit('alone'), 'replaced')
+      work(queue, Promise.resolve())
+      for (const id of DOCS) assert.deepEqual(await resultOf(queue, id, process), mergedOf(2))
+    }))
+}
+
 test('a family of many NATS messages reaches its partition, and stays whole in a resize', () =>
   inSetup(SETUPS['partitioned']!, async (queue, setup, process) => {
     await queue.add('large', familyOf('large', 400))

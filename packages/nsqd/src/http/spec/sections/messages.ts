@@ -318,7 +318,7 @@ export const MESSAGES = {
         'A value that is unique to this replacement. Repeating the request with the same token within `dedupe_for` changes nothing.',
       ),
       if_id: matching(
-        'Change nothing unless the message with this message id is the one that is waiting or deferred.',
+        'Change nothing unless the message with this message id is the one that is waiting or deferred. Refused for a [parent or a child](children.md), which would leave its family.',
         MESSAGE_ID,
         '16 hexadecimal digits',
       ),
