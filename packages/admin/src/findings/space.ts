@@ -53,8 +53,7 @@ function holderAdvice(
   const bytes = bytesOf(parts)
   if (bytes === 0) return { advice: 'room' }
   const facts = { topic: parts[0]!.topic, size: formatSize(bytes) }
-  // nsqd gives up records by itself.
-  if (isRecordTopic(facts.topic)) return { advice: 'room' }
+  if (isRecordTopic(facts.topic)) return { advice: 'records', ...facts }
   const kept = parts.filter((one) => one.kept_bytes > 0)
   if (sum(kept, (one) => one.kept_bytes) > bytes / 2)
     return { advice: 'kept', ...facts, setting: kept[0]!.kept_by }

@@ -42,11 +42,14 @@ const LETTERS =
   `${LARGEST}, with {count} as dead letters. Fix their handler and run "tsq dead return"` as const
 const KEPT =
   `${LARGEST}, and keeps finished messages for its {setting}. Shorten that with "tsq topic set {topic} {setting}=<duration>"` as const
+const RECORDS =
+  `${LARGEST}, with the records and results of finished jobs. Keep fewer with "tsq topic set <queue> keep_finished=<duration>"` as const
 
 export const DISK_SPACE_ADVICE = {
   backlog: `${BACKLOG}. Otherwise ${MAKE_ROOM}.`,
   dead_letters: `${LETTERS}. Otherwise ${MAKE_ROOM}.`,
   kept: `${KEPT}. Otherwise ${MAKE_ROOM}.`,
+  records: `${RECORDS}. Otherwise ${MAKE_ROOM}.`,
   nsq_files: `NSQ's old queue files take {size}. If you will not return to NSQ, run "tsq import --remove-old-files <data-path>" on that machine. Otherwise ${MAKE_ROOM}.`,
   room: `To make room, ${MAKE_ROOM}.`,
 } as const
@@ -55,6 +58,7 @@ export const NATS_SPACE_ADVICE = {
   backlog: `${BACKLOG}. Otherwise ${RAISE_LIMIT}.`,
   dead_letters: `${LETTERS}. Otherwise ${RAISE_LIMIT}.`,
   kept: `${KEPT}. Otherwise ${RAISE_LIMIT}.`,
+  records: `${RECORDS}. Otherwise ${RAISE_LIMIT}.`,
   room: `To accept more messages, ${RAISE_LIMIT}.`,
 } as const
 
@@ -866,7 +870,9 @@ export const FINDINGS = {
   NOT_PARTITIONED: {
     levels: ['notice'],
     entry: DIFFERENCES,
-    advice: { grow: 'Run "tsq cluster grow", which keeps the jobs and their ids.' },
+    advice: {
+      grow: 'Run "tsq cluster grow", which keeps the messages, their ids and their order.',
+    },
   },
   PARTITIONS_MISSING: {
     levels: ['error'],

@@ -28,6 +28,13 @@ interface KeptPart extends PartState, Pick<CompactedPart, 'saver' | 'deleteUnnee
   readonly isExiting: boolean
 }
 
+/** What a log of finished records asks about the channel that they are from. */
+interface RecordUses {
+  /** The Unix time from which a parent needs the records; Infinity if none does. */
+  readonly neededFromMs: () => number
+  readonly holdsResults: () => boolean
+}
+
 /**
  * What a log of dead letters or of finished records has beyond any other log.
  * See docs/dev/jobs.md#finding-a-record-by-its-id.
@@ -41,6 +48,7 @@ export class KeptLog {
   readonly #part: KeptPart
   readonly #clock: Clock
   readonly #random: () => number
+  readonly #holdsResults: () => boolean
   /** The entries that their publish id no longer finds, since a later message has used it. */
   #outdated = new SequenceSet()
   /** How many ranges of them were saved last. */
@@ -57,8 +65,9 @@ export class KeptLog {
     part: KeptPart,
     host: { readonly clock: Clock; readonly random: () => number },
     stored: TopicState,
-    neededFromMs: () => number,
+    { neededFromMs, holdsResults }: RecordUses,
   ) {
+    this.#holdsResults = holdsResults
     this.needed = new NeededRecords(part.log, neededFromMs)
     this.#part = part
     this.#clock = host.clock
@@ -231,11 +240,11 @@ export class KeptLog {
     this.saveMarks()
   }
 
-  /** The oldest segment with records that may be discarded to make room. */
+  /** The oldest segment with records that may be discarded to make room. A result may not, since it has no other copy. */
   get #expendable(): SegmentView | undefined {
     const { channel } = this
     const { name, log, releasedSequence } = this.#part
-    if (channel === undefined || !isRecordTopic(name)) return undefined
+    if (channel === undefined || !isRecordTopic(name) || this.#holdsResults()) return undefined
     const first = Math.max(firstKeptIn(channel), channel.cursor)
     if (first >= releasedSequence) return undefined
     for (const segment of log.segmentsBelow(Infinity)) {

@@ -26,7 +26,10 @@ export interface RecordTopic {
 export interface RecordSource {
   readonly name: TopicName
   readonly parts: readonly { readonly intake: Intake }[]
-  readonly channels: ReadonlyMap<ChannelName, unknown>
+  readonly channels: ReadonlyMap<
+    ChannelName,
+    { readonly settings: { readonly keepResults: boolean } }
+  >
 }
 
 /**

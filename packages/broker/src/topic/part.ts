@@ -49,6 +49,7 @@ import { PartChannels, type PartOwner } from './part/channels.ts'
 import {
   flushRecords,
   recordLogOf,
+  holdsResults,
   recordsNeededFromMs,
   recordsWantedFromMs,
 } from './part/finished-records.ts'
@@ -207,7 +208,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.log = new TopicLog(folder?.path, logContext, events, this.replica)
     this.#levels.apply()
     if (folder !== undefined && isKeptTopic(name))
-      this.kept = new KeptLog(this, host, folder.state, () => recordsNeededFromMs(this, host))
+      this.kept = new KeptLog(this, host, folder.state, {
+        neededFromMs: () => recordsNeededFromMs(this, host),
+        holdsResults: () => holdsResults(this, host),
+      })
     this.fanout = new Fanout(this, host.channelLimits)
     this.retention = new Retention(this.log, host, () => this.#expire())
     this.retention.isBacklog = this.cleaner.isBacklog

@@ -155,6 +155,31 @@ test('a full disk gives up the oldest records before history or publishes, and s
   assert.match(broker.notes.join(), /the disk is full, so the records .* are deleted early/)
 })
 
+test('a backlog that fills the disk costs other records, but none of a channel with results', () => {
+  const topics = [
+    { match: 't', keep_results: true },
+    { match: 'plain', ...ON },
+  ]
+  const broker = new ManualBroker(new FiniteDisk(1024 * KIB), { topics, maxBytesPerFile: 32 * KIB })
+  for (const { match } of topics) {
+    const consumer = broker.subscribe(match, 'c')
+    for (let i = 0; i < 20; i++) broker.publishAndRun(match, `${i}`.padEnd(4 * KIB))
+    consumer.finishAll()
+    broker.pass(2_000)
+  }
+  broker.channel('clicks', 'forgotten')
+  const fill = (): void => {
+    for (let i = 0; i < 400; i++) {
+      broker.publishAndRun('clicks', 'x'.repeat(4 * KIB))
+      broker.pass(200)
+    }
+  }
+  assert.throws(fill, /ENOSPC/)
+  broker.pass(10_000)
+  const counts = topics.map(({ match }) => coverageOf(broker, broker.topic(match), C)!.count)
+  assert.deepEqual(counts, [20, 0])
+})
+
 test('a full disk spares the records that a waiting parent needs', () => {
   const options = { topics: [{ match: 't', ...ON, ...IDS }], maxBytesPerFile: 32 * KIB }
   const broker = new ManualBroker(new FiniteDisk(1024 * KIB), options)

@@ -569,6 +569,14 @@ testAdvice('NATS_FULL.kept', async (follow) => {
   })
 })
 
+testAdvice('NATS_FULL.records', async (follow) => {
+  const { cluster, look, pass } = await filled({ ...PLAIN, keep_results: 'yes' }, finish)
+  await follow(look, async () => {
+    await cluster.change({ kind: 'set', values: { keep_finished: '10s' } })
+    await pass(30)
+  })
+})
+
 testAdvice('NATS_FULL.dead_letters', async (follow) => {
   const { cluster, look, pass } = await filled({ ...PLAIN, max_attempts: 1 }, ({ respond }) =>
     respond('REQ'),

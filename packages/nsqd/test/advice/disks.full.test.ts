@@ -142,6 +142,16 @@ testAdvice('DISK_ALMOST_FULL.kept', async (follow) => {
   })
 })
 
+testAdvice('DISK_FAILING.records', async (follow) => {
+  const { broker, look, fill, recover } = nodeWith({ keep_results: true })
+  const consumer = broker.subscribe('t', 'c')
+  fill(0, () => consumer.finishAll())
+  await follow(look, () => {
+    broker.topic('t').changeSettings({ keep_finished: '10s' })
+    recover()
+  })
+})
+
 testAdvice('DISK_FILLING.dead_letters', async (follow) => {
   const { broker, readings, look, fill } = nodeWith({ max_attempts: 1 })
   const failing = broker.subscribe('t', 'c')

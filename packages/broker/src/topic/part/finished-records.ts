@@ -60,6 +60,18 @@ export function recordsNeededFromMs({ name }: PartCore, host: PartHost): number 
   return Math.min(...(times ?? []).map((timeMs) => timeMs ?? Infinity))
 }
 
+/** For a log of finished records: whether its channel has `keep_results`. */
+export function holdsResults({ name }: PartCore, host: PartHost): boolean {
+  const source = host.sourceOfRecords(name)
+  if (source === undefined) return false
+  return source.channels
+    .entries()
+    .some(
+      ([channel, { settings }]) =>
+        settings.keepResults && recordTopicName(source.name, channel) === name,
+    )
+}
+
 /**
  * Like {@link recordsNeededFromMs}, but also for a parent that may be among the dead letters. Its retry
  * reads the same records. Only the limit on their age respects that.
