@@ -21,6 +21,7 @@ type TopicFields = Pick<
   | 'deleted_early'
   | 'restoring'
   | 'missing_partitions'
+  | 'needs_partitions'
   | 'former_settings'
   | 'paused'
   | 'depth'
@@ -103,6 +104,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
     ...(restoring === true && { restoring }),
     ...(topic.former_settings && { former_settings: topic.former_settings }),
     ...(missing !== undefined && { missing_partitions: missing }),
+    ...(topic.needs_partitions === true && { needs_partitions: true }),
     ...(topic.durability_gap !== undefined && { durability_gap: topic.durability_gap }),
   }
 }

@@ -63,19 +63,20 @@ function isQueue({ channels, setting_hashes: hashes = [] }: TopicReport): boolea
   )
 }
 
-/** Names the queues that a replicated cluster has taken over from a single node, until they are grown. */
+/** Names the queues and topics whose ids or order need partitions, as after growing from one node or an upgrade. */
 function unpartitionedFindings(
   reports: readonly TopicReport[],
   partitioned: readonly string[],
 ): Finding[] {
-  const queues = reports.filter(
-    (one) => one.replicated === true && !one.missing_partitions && isQueue(one),
+  const lacking = reports.filter(
+    (one) =>
+      one.replicated === true && !one.missing_partitions && (isQueue(one) || one.needs_partitions),
   )
-  const names = new Set(queues.map((one) => one.topic_name))
-  for (const name of partitioned) names.delete(name)
-  return Array.from(names, (topic) =>
+  const kinds = new Map(lacking.map((one) => [one.topic_name, isQueue(one) ? 'queue' : 'topic']))
+  for (const name of partitioned) kinds.delete(name)
+  return Array.from(kinds, ([topic, kind]) =>
     finding('NOT_PARTITIONED', {
-      cause: `queue ${topic} is not partitioned, so its ids and order hold on each node only`,
+      cause: `${kind} ${topic} is not partitioned, so its ids and order hold on each node only`,
       advice: 'grow',
       link: topicLink(topic),
     }),

@@ -228,6 +228,21 @@ for (const isAtStart of [false, true]) {
   })
 }
 
+test('a file without changes still names an ordered topic that has no partitions', async (t) => {
+  const world = await start(t, 'replicated')
+  await world.must('topic create shop')
+  const ordered = '[topics.shop]\norder_by = "json:/order"\n'
+  await world.must(`apply ${fileWith(t, ordered)}`)
+  const warns = async (text: string): Promise<boolean> =>
+    (await world.run(`apply --dry-run ${fileWith(t, text)}`)).text.includes(
+      'Run "tsq cluster grow shop"',
+    )
+  assert.equal(await warns(ordered), true)
+  assert.equal(await warns(`${ordered}partitions = 2`), false)
+  await world.must('topic set shop partitions=0')
+  assert.equal(await warns(ordered), false)
+})
+
 test('publishes are not paused for a change of partitions that cannot succeed', async (t) => {
   const world = await start(t, 'partitioned')
   await world.must(`apply ${fileWith(t, SHOP)}`)
