@@ -132,6 +132,38 @@ test('a lower level does not end the replication, not even at a restart', async 
   assert.equal(levelOn(returned), 'replicated')
 })
 
+for (const [cause, flags] of [
+  ['its level', OTHERS],
+  ['the flag', { replicatedTopics: '*' }],
+] as const) {
+  for (const end of ['stop', 'kill'] as const) {
+    test(`a topic that ${cause} makes replicated at the start after a ${end} keeps its ids`, async () => {
+      const { cluster, timeline, node } = await threeNodes()
+      const topic = node.broker.topic(TOPIC as TopicName)
+      topic.channel(CHANNEL)
+      topic.changeSettings({ dedupe_by: 'id', track_ids: true, durability: 'synced' })
+      const add = (to: SimulatedNode, query: string) =>
+        timeline.wait(new SimulatedApi(to).request('POST', `/pub?topic=${TOPIC}&${query}`, '1'))
+      await add(node, 'id=a&defer=600000')
+      await add(node, 'id=b')
+      subscribe({ listening: [node] }, finish)
+      await timeline.pass(5_000)
+      // As an earlier release would have left it.
+      if (flags === OTHERS) topic.settings.change({ durability: null })
+      topic.own.saver.saveSettings()
+      await timeline.pass(2_000)
+      if (end === 'stop') await timeline.wait(node.stop())
+      else node.kill()
+      const returned = cluster.restart(node, flags)
+      await timeline.until(() => returned.isListening, 30_000)
+      await timeline.pass(5_000)
+      assert.equal(levelOn(returned), 'replicated')
+      for (const id of ['a', 'b']) await add(returned, `id=${id}`)
+      assert.equal(returned.broker.find(TOPIC)!.stats().duplicateCount, 2)
+    })
+  }
+}
+
 test('a declared queue is replicated and partitioned, unless it states a lower level', async () => {
   const target = `/channel/declare?topic=${TOPIC}&channel=c&queue=true`
   const usual = await (await threeNodes()).put(target, {})

@@ -70,8 +70,11 @@ export class PrimaryStream implements Replicator {
 
   // ---- Called by the broker -------------------------------------------------------------------------------------
 
-  replicaOf(_: TopicName, epoch: number, events: ReplicaEvents): TopicReplica {
-    const end = this.#resumed === undefined ? Infinity : this.#resumed.topics.get(epoch)?.end
+  replicaOf(name: TopicName, epoch: number, events: ReplicaEvents): TopicReplica {
+    // A local topic has acknowledged its messages without the stream, so their ids remain taken.
+    const wasLocal = !this.#isStarted && this.#startup!.formerlyLocal.has(name)
+    const end =
+      this.#resumed === undefined || wasLocal ? Infinity : this.#resumed.topics.get(epoch)?.end
     return this.#term!.replicaOf(epoch, events, end ?? 0)
   }
 

@@ -10,6 +10,7 @@ import { readStateFile, type SavedState } from '../stream/state-file.ts'
 import { claimStream } from '../term/claim.ts'
 import { allOwners, isSettled, type LastOwner, lastOwnerOf } from '../term/owners.ts'
 import { StreamTerm } from '../term/stream-term.ts'
+import { topicFilter } from '../options.ts'
 import type { PrimaryContext } from './context.ts'
 import { Diverged, DivergenceCheck } from './divergence.ts'
 import { Epochs } from './epochs.ts'
@@ -24,6 +25,8 @@ export class Startup {
   hasNewDataPath = false
   /** See `PrimaryStream.followedEnd`. */
   followedEnd: (topic: string) => number = () => 0
+  /** The topics that the last run with replication did not replicate. */
+  formerlyLocal: ReadonlySet<string> = new Set()
   readonly #primary: PrimaryContext
   /** Whether the stream that was to be resumed had unreadable records. */
   #hasLostRecords = false
@@ -45,6 +48,7 @@ export class Startup {
     const { saved } = facts
     const owner = typeof facts.owner === 'string' ? undefined : facts.owner
     this.followedEnd = followedEnds(saved, owner, primary.isContinuous(saved?.streamName ?? ''))
+    this.formerlyLocal = formerlyLocal(primary, saved?.patterns)
     const plan = planStartup(facts)
     switch (plan.action) {
       case 'refuse':
@@ -237,4 +241,13 @@ export class Startup {
       throw error
     }
   }
+}
+
+/** @param patterns those of the last run with replication, if they are known. */
+function formerlyLocal({ broker }: PrimaryContext, patterns = '*'): Set<string> {
+  const wasSelected = topicFilter(patterns)
+  const names = new Set<string>()
+  for (const { folder } of broker.replicated.closedTopics())
+    if (!wasSelected(folder.name) && folder.state.isRaised !== true) names.add(folder.name)
+  return names
 }
