@@ -2,10 +2,20 @@
 
 import type { JobAnswer, JobRefusal, JobReply, JobUnknown } from '@tsq/protocol'
 
-import { AdminError } from '../api/error.ts'
+import { AdminError, type AdminErrorCode } from '../api/error.ts'
 import { describeFailures, failureOf } from '../api/transport.ts'
 import type { AdminResult, NodeFailure } from '../api/types.ts'
 import { SourceError } from '../http/upstream-error.ts'
+
+/** The refusals that change nothing and that no retry ends, each with the code that tells the caller so. */
+const REFUSALS = new Map<string, AdminErrorCode>([
+  ['IDS_NOT_TRACKED', 'NOT_SUPPORTED'],
+  ['CHILDREN_NOT_SUPPORTED', 'NOT_SUPPORTED'],
+  ['RESULTS_NOT_KEPT', 'NOT_SUPPORTED'],
+  ['SCHEDULES_UNAVAILABLE', 'NOT_SUPPORTED'],
+  ['CHILDREN_CANCELLED', 'INVALID_ARGUMENT'],
+  ['WAITS_FOR_CHILDREN', 'INVALID_ARGUMENT'],
+])
 
 export function isAnswer(reply: JobReply): reply is JobAnswer {
   return reply.outcome !== 'unknown' && reply.outcome !== 'refused'
@@ -43,6 +53,6 @@ export function errorOf(failed: readonly NodeFailure[]): AdminError {
     const hasTopic = failed.some(({ code }) => code === 'CHANNEL_NOT_FOUND')
     return new AdminError(hasTopic ? 'CHANNEL_NOT_FOUND' : 'TOPIC_NOT_FOUND', message, result)
   }
-  const isUntracked = failed.every(({ code }) => code === 'IDS_NOT_TRACKED')
-  return new AdminError(isUntracked ? 'NOT_SUPPORTED' : 'INCOMPLETE', message, result)
+  const codes = new Set(failed.map(({ code }) => REFUSALS.get(code) ?? 'INCOMPLETE'))
+  return new AdminError(codes.size === 1 ? [...codes][0]! : 'INCOMPLETE', message, result)
 }

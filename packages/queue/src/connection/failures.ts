@@ -14,7 +14,12 @@ export class Unsettled extends Error {
 /** The error for a result that cannot be trusted, because some nodes have failed. */
 export function failureOf(result: AdminResult): AdminError {
   const reasons = result.failed.map(({ node, message }) => `${node}: ${message}`)
-  return new AdminError('INCOMPLETE', reasons.join('; '), result)
+  const { nodes, failed } = result
+  const isInvalid =
+    nodes.length === 0 &&
+    failed.length > 0 &&
+    failed.every(({ code }) => code === 'INVALID_SETTING')
+  return new AdminError(isInvalid ? 'INVALID_ARGUMENT' : 'INCOMPLETE', reasons.join('; '), result)
 }
 
 /** @throws {AdminError} if some nodes have failed. */

@@ -195,6 +195,18 @@ test("nsqd turns on the settings that a child's options need, for a row in the o
     assert.equal(nodes[0]!.settings['priorities'], 'yes')
   }))
 
+test('the code of a refusal says that nothing was changed', () =>
+  inSetup(SETUPS['partitioned']!, async (queue, { queue: connection }) => {
+    await using ordered = new Queue('ordered', { connection, keepResults: true, orderBy: 'key' })
+    await assert.rejects(ordered.add({}, { ...familyOf('doc'), key: 'k' }), {
+      code: 'NOT_SUPPORTED',
+    })
+    await queue.ready()
+    await using changed = new Queue('jobs', { connection, orderBy: 'key' })
+    changed.on('error', () => undefined)
+    await assert.rejects(changed.ready(), { code: 'INVALID_ARGUMENT', message: /INVALID_SETTING/ })
+  }))
+
 test('a transaction refuses what nsqd would refuse later', () =>
   inSetup(SETUPS['embedded']!, async (queue, { queue: connection, outbox: transaction }) => {
     const large = { ...familyOf('doc', 2, 'x'.repeat(600_000)), transaction }

@@ -409,7 +409,10 @@ test('a cancelled parent is not run again without its children', async (t) => {
   await queue.add({}, { id: 'doc', children: pages(2) })
   await queue.add({}, { id: 'empty', children: [] })
   for (const id of ['doc', 'empty']) await queue.cancel(id)
-  await assert.rejects(queue.rerun('doc'), /CHILDREN_CANCELLED.*add it again/)
+  await assert.rejects(queue.rerun('doc'), {
+    code: 'INVALID_ARGUMENT',
+    message: /CHILDREN_CANCELLED.*add it again/,
+  })
   assert.equal(await queue.rerun('empty'), 'added')
   assert.deepEqual(
     (await queue.list()).jobs.map(({ id }) => id),
@@ -520,7 +523,10 @@ test('what cannot hold is refused with the reason, and adds nothing', async (t) 
   assert.deepEqual((await queue.list()).jobs, [])
 
   await queue.add({}, { id: 'doc', children })
-  await assert.rejects(queue.promote('doc'), /WAITS_FOR_CHILDREN.*0 of 1/)
+  await assert.rejects(queue.promote('doc'), {
+    code: 'INVALID_ARGUMENT',
+    message: /WAITS_FOR_CHILDREN.*0 of 1/,
+  })
   await assert.rejects(queue.update('doc', { data: 1 }), /out of its family/)
   const ordered = (await setUp(t)).open({ ...KEEPS, orderBy: 'key' })
   await assert.rejects(ordered.add({}, { key: 'k', children }), /has order_by/)
