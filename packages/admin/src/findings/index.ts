@@ -10,6 +10,7 @@ import { clockFindings, nodeFindings, type Unreachable, unreachableFinding } fro
 import type { Queue } from './queues.ts'
 import { missingServers, replicationFindings } from './replication.ts'
 import type { NodeReport } from './report.ts'
+import { releaseFindings } from './releases.ts'
 import { resourceFindings } from './resources.ts'
 import { scheduleFindings, topicFindings } from './topics.ts'
 
@@ -45,6 +46,7 @@ export function clusterFindings(
     ...nodes.flatMap(nodeFindings),
     ...resourceFindings(nodes),
     ...clockFindings(nodes),
+    ...releaseFindings(nodes),
     ...topicFindings(nodes),
     ...flowFindings(nodes, queues, maxUnconsumedMs),
     ...scheduleFindings(nodes),

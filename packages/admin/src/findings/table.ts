@@ -320,7 +320,11 @@ export const FINDINGS = {
     },
   },
   TOMBSTONED: { levels: ['notice'], entry: OTHER, advice: { stop: 'To retire it, stop it now.' } },
-  OLDER_VERSION: { levels: ['notice'], entry: OTHER, advice: { upgrade: 'Finish the upgrade.' } },
+  OLDER_VERSION: {
+    levels: ['notice', 'warning'],
+    entry: OTHER,
+    advice: { upgrade: 'Finish the upgrade.' },
+  },
   GOSSIP_SPLIT: {
     levels: ['warning'],
     entry: OTHER,
@@ -579,7 +583,7 @@ export const FINDINGS = {
         'Compare them with "tsq topic show {topic}", and give all nodes the right values: {commands}. To remove a setting, use "unset" with its name.',
       unnamed: 'Compare them with "tsq topic show {topic}", and set them again.',
       replicate:
-        'If the topic is to be replicated, give {nodes} the --replicate-to and --replicated-topics of the other nodes. If not, leave it out of --replicated-topics on the others; without that flag, a node replicates every topic. Restart one node at a time.',
+        'During an upgrade, finish it first. If the topic is to be replicated, give {nodes} the --replicate-to and --replicated-topics of the other nodes. If not, leave it out of --replicated-topics on the others; without that flag, a node replicates every topic. Restart one node at a time.',
     },
   },
   DURABILITY_GAP: {

@@ -24,6 +24,7 @@ import type {
   TopicSnapshot,
 } from '@tsq/admin/stats'
 import { logLosses, processStats, type RecentWarnings } from '@tsq/daemon'
+import { VERSION } from '@tsq/protocol'
 import { isFull } from '@tsq/protocol/system-errors'
 
 import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
@@ -348,6 +349,7 @@ function nodeSnapshot(
   const staging = unfinishedRestore?.()
   const foreign = [...(source.lookupds?.foreignChannels ?? [])]
   return {
+    tsq_version: VERSION,
     memory_bytes: processStats().residentBytes,
     disk_bytes: parts.reduce((sum, { log }) => sum + log.diskBytes, 0),
     disk_free_bytes: disk.free ?? null,

@@ -115,6 +115,7 @@ const NODE = object(
     disk_size_bytes: nullable(integer("The size of the data path's file system.")),
   },
   {
+    tsq_version: text('The release of tsq. It is absent in 0.8.0 and earlier.'),
     largest_topics: list(
       object({ topic: name(), bytes: integer(), kept_bytes: integer(), kept_by: text() }),
       'Up to ten topics, each with the `bytes` of its logs. `kept_bytes` estimates the part that every channel has finished, and that the setting `kept_by` keeps.',
