@@ -345,11 +345,13 @@ export class Broker implements TopicHost {
     return this.internalTopic(name).own
   }
 
-  recordTopic(name: TopicName): TopicPart | undefined {
+  recordTopic(name: TopicName, _: number, hasResults: boolean): TopicPart | undefined {
     const known = this.#topics.get(name)
     // The topic may be among those that are about to be opened.
     if (known === undefined && this.#isOpening) return undefined
-    return (known ?? this.#create(name, this.recordRefusal)).own
+    if (known !== undefined) return known.own
+    if (hasResults) this.reserve.admitRecord(0)
+    return this.#create(name, hasResults ? this.ownRefusal : this.recordRefusal).own
   }
 
   partsOf(name: string): readonly TopicPart[] | undefined {

@@ -33,7 +33,7 @@ const POLL_MS = 1_000
  * the whole reserve.
  */
 export const FOR_PUBLISH = 1
-/** Records go on while the space of older ones is being freed for publishes. */
+/** Records go on while the space of older ones is being freed for publishes, and results also on a full disk. */
 const FOR_RECORDS = 7 / 8
 export const FOR_DEAD_LETTERS = 1 / 2
 /** A return frees a larger dead letter, so it must still fit when dead letters do not. */

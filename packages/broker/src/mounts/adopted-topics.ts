@@ -80,8 +80,8 @@ export class AdoptedTopics extends MountedDataPath {
     return this.own.deadTopic(name)
   }
 
-  recordTopic(name: TopicName): TopicPart | undefined {
-    return this.own.recordTopic(name)
+  recordTopic(name: TopicName, idPrefix: number, hasResults: boolean): TopicPart | undefined {
+    return this.own.recordTopic(name, idPrefix, hasResults)
   }
 
   /** Opens the topics one step at a time, since there may be thousands. */

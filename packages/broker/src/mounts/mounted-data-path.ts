@@ -70,7 +70,11 @@ export abstract class MountedDataPath implements PartHost {
   }
 
   abstract deadTopic(name: TopicName, idPrefix: number): TopicPart
-  abstract recordTopic(name: TopicName, idPrefix: number): TopicPart | undefined
+  abstract recordTopic(
+    name: TopicName,
+    idPrefix: number,
+    hasResults: boolean,
+  ): TopicPart | undefined
   /** Called when the broker's own topic of this name is deleted. */
   abstract delete(name: string): void
   abstract close(): Promise<void>

@@ -216,8 +216,11 @@ export class ShardTopics extends MountedDataPath {
     return part
   }
 
-  recordTopic(name: TopicName, idPrefix: number): TopicPart | undefined {
-    return this.isUnopened(name) || this.isUnmounted ? undefined : this.deadTopic(name, idPrefix)
+  recordTopic(name: TopicName, idPrefix: number, hasResults: boolean): TopicPart | undefined {
+    if (this.isUnopened(name) || this.isUnmounted) return undefined
+    // A partition's writes bypass the reserve, and results must leave most of it to dead letters.
+    if (hasResults) this.own.reserve.admitRecord(0)
+    return this.deadTopic(name, idPrefix)
   }
 
   get refusal(): PublishFailure | undefined {

@@ -164,10 +164,13 @@ export abstract class Appender {
     this.appendWithHeaders(letter, 0, letter.length, 0)
   }
 
-  /** Like {@link publishDeadLetter}, for a finished record. Unlike a dead letter, it is refused on a full disk. */
-  publishRecord(record: Buffer): void {
+  /**
+   * Like {@link publishDeadLetter}, for a finished record. It is refused on a full disk, unless its
+   * channel keeps results. Those may use the records' share of the reserve.
+   */
+  publishRecord(record: Buffer, hasResults: boolean): void {
     if (!this.isDirty) {
-      this.open(0, this.#host.recordRefusal)
+      this.open(0, hasResults ? this.#host.ownRefusal : this.#host.recordRefusal)
       this.#topic.ensureChannel(KEPT)
     }
     this.#reserve?.admitRecord(MESSAGE_FRAME_HEADER_BYTES + record.length)

@@ -64,7 +64,7 @@ export interface PartHost extends IntakeHost, KeptLogs {
    */
   deadTopic(name: TopicName, idPrefix: number): DeadLetterTopic
   /** Like {@link deadTopic}, for finished records. Undefined while the host is opening its logs. */
-  recordTopic(name: TopicName, idPrefix: number): RecordTopic | undefined
+  recordTopic(name: TopicName, idPrefix: number, hasResults: boolean): RecordTopic | undefined
   /** The topic whose finished records go to the topic of this name. */
   sourceOfRecords(name: TopicName): RecordSource | undefined
   readonly logger: Logger

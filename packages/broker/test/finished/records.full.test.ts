@@ -180,6 +180,29 @@ test('a backlog that fills the disk costs other records, but none of a channel w
   assert.deepEqual(counts, [20, 0])
 })
 
+test('a job that ends while publishes are refused still gets its record if its channel keeps results', () => {
+  const topics = [
+    { match: 't', keep_results: true },
+    { match: 'plain', ...ON },
+  ]
+  const broker = new ManualBroker(new FiniteDisk(8192 * KIB), {
+    topics,
+    maxBytesPerFile: 128 * KIB,
+  })
+  const consumers = topics.map(({ match }) => broker.subscribe(match, 'c'))
+  for (const { match } of topics) broker.publishAndRun(match, 'running')
+  broker.channel('clicks', 'forgotten')
+  const fill = (): void => {
+    for (let i = 0; i < 1_000; i++) broker.publishAndRun('clicks', 'x'.repeat(16 * KIB))
+  }
+  assert.throws(fill, /ENOSPC/)
+  for (const consumer of consumers) consumer.finishAll()
+  broker.pass(10_000)
+  assert.throws(fill, /ENOSPC/)
+  const counts = topics.map(({ match }) => coverageOf(broker, broker.topic(match), C)!.count)
+  assert.deepEqual(counts, [1, 0])
+})
+
 test('a full disk spares the records that a waiting parent needs', () => {
   const options = { topics: [{ match: 't', ...ON, ...IDS }], maxBytesPerFile: 32 * KIB }
   const broker = new ManualBroker(new FiniteDisk(1024 * KIB), options)

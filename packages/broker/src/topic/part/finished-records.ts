@@ -21,17 +21,17 @@ export function recordLogOf(
   if (part.conversion !== undefined) return undefined
   if (host.isUnopened?.(part.name) === true) return undefined
   const idPrefix = part.idPrefixes[0]!
-  const { droppedTo } = channel.settings
+  const { droppedTo, keepResults } = channel.settings
   const name = droppedTo ?? recordTopicName(part.name, channel.name)
   // `deadLetterIdPrefix` is its own inverse. Applied to the prefix of a dead-letter log, it gives
   // the prefix of the log that the jobs came from.
   const prefix = droppedTo === undefined ? idPrefix : deadLetterIdPrefix(idPrefix)
-  const target = host.recordTopic(name as TopicName, prefix)
+  const target = host.recordTopic(name as TopicName, prefix, keepResults)
   if (target === undefined) return undefined
   return {
     log: target.log,
     append: (record, sequence, frame, ending) => {
-      target.intake.publishRecord(record)
+      target.intake.publishRecord(record, keepResults)
       // A record is outdated if a later message has the same id. A replaced message always has
       // such a successor, even if the successor is in another partition.
       if (ending === 'replaced' || part.reusedIds?.hasSuccessor(channel, sequence, frame) === true)
