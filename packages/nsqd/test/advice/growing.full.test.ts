@@ -37,6 +37,6 @@ test('a topic of events is named if it asks for an order or ids, unless it has d
   await world.cluster.timeline.pass(5_000)
   const named = findingsOf(world.cluster.listening)
     .filter(({ code }) => code === 'NOT_PARTITIONED')
-    .map(({ cause }) => cause.split(' is ')[0])
+    .map(({ cause }) => cause.split(' is ')[0]!)
   assert.deepEqual(named.toSorted(), ['queue q', 'topic channel', 'topic ordered', 'topic unique'])
 })
