@@ -188,6 +188,7 @@ func (q *Queue[T]) insert(ctx context.Context, tx Tx, jobs []*outgoing) error {
 	}
 	for _, job := range jobs {
 		job.status = StatusOutbox
+		q.outboxIDs.add(job.id)
 	}
 	return nil
 }

@@ -67,6 +67,7 @@ type Queue[T any] struct {
 	isReplicated atomic.Bool  // whether a declaration has ever shown that
 	finishRules  finishRules
 	keys         keyUse
+	outboxIDs    recentIDs
 	states       map[*node]*queueState
 }
 

@@ -164,6 +164,16 @@ func TestAddTxNeedsNoNsqdButAValidTable(t *testing.T) {
 	}
 }
 
+func TestAJobFromATransactionNeedsResultOfTx(t *testing.T) {
+	s, tx := newStage(t, &tsq.QueueOptions{KeepResults: true}), tsq.Pgx(&pgxTx{rows: "[]"})
+	id := must(s.queue.AddTx(background, tx, 1, nil)).ID
+	_, err := tsq.ResultOf[int](background, s.queue, id)
+	says(t, err, "call ResultOfTx")
+	// The outbox has no row, and no relay has published one.
+	_, err = tsq.ResultOfTx[int](background, s.queue, tx, id)
+	equal(t, errors.Is(err, tsq.ErrNotFound), true)
+}
+
 func TestFindTxPrefersTheRowThatDecides(t *testing.T) {
 	s := newStage(t, nil)
 	must(s.queue.Add(background, 9, &tsq.AddOptions{ID: "a"}))

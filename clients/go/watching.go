@@ -52,10 +52,19 @@ func (e *ResultError) Is(target error) bool {
 //
 // The queue needs KeepResults, and the handler [Returning]. If the job ends without a result, or ctx
 // reaches its deadline, the error is a [*ResultError]. All waits of a client share one request.
+// A job that was added in a transaction needs [ResultOfTx].
 func ResultOf[R, T any](ctx context.Context, q *Queue[T], id string) (result R, err error) {
 	if err := q.checkByID(ctx, id); err != nil {
 		return result, err
 	}
+	// Until the relay has taken the job, nsqd would answer for an earlier one with its id.
+	if q.outboxIDs.has(id) {
+		return result, fmt.Errorf("tsq: job %q was added in a transaction; call ResultOfTx, which reads the outbox too", id)
+	}
+	return awaitResult[R](ctx, q, id)
+}
+
+func awaitResult[R, T any](ctx context.Context, q *Queue[T], id string) (result R, err error) {
 	last, err := q.follow(ctx, id, "result", nil)
 	if err != nil {
 		return result, waitError(ctx, id, err)
@@ -80,7 +89,7 @@ func ResultOfTx[R, T any](ctx context.Context, q *Queue[T], tx Tx, id string) (r
 	if err := q.outlastOutbox(ctx, tx, id); err != nil {
 		return result, waitError(ctx, id, err)
 	}
-	return ResultOf[R](ctx, q, id)
+	return awaitResult[R](ctx, q, id)
 }
 
 // Watch calls visit with a job, without its data, now and after each change of its state or its

@@ -1,6 +1,7 @@
 """The methods of `Queue` and `AsyncQueue` that change, follow, count and list existing jobs."""
 
 import builtins
+from collections import deque
 from collections.abc import AsyncGenerator, Generator
 from datetime import datetime
 from types import EllipsisType
@@ -11,7 +12,7 @@ from ._arguments.durations import run_time_of
 from ._arguments.values import id_of
 from ._calls import fake, operations
 from ._calls.data import encode_data
-from ._calls.following import Changes, result_of
+from ._calls.following import Changes, Updates, result_of
 from ._calls.hold import Hold
 from ._calls.jobs import Jobs
 from ._calls.queue_channel import QueueChannel
@@ -25,6 +26,8 @@ from ._runtime import warn_once
 class _Methods:
     _channel: QueueChannel
     _encoder: Encoder | None
+    _outbox_ids: deque[str]
+    """The ids of the latest jobs that this queue has added in a transaction."""
 
     if TYPE_CHECKING:
 
@@ -35,11 +38,18 @@ class _Methods:
         self, waiter: Waiter, id: str, timeout: Duration | None, transaction: object
     ) -> Any:
         id, seconds = id_of(id), timeout_of(timeout)
-        return await result_of(self._jobs.follow(id, "result", transaction), waiter, id, seconds)
+        return await result_of(self._follow(id, "result", transaction), waiter, id, seconds)
 
     def _changes(self, id: str, transaction: object) -> Changes:
         id = id_of(id)
-        return Changes(self._jobs.follow(id, "changes", transaction), id)
+        return Changes(self._follow(id, "changes", transaction), id)
+
+    def _follow(self, id: str, kind: str, transaction: object) -> Updates:
+        # Until the relay has taken the job, nsqd would answer for an earlier one with its id.
+        if transaction is None and id in self._outbox_ids:
+            advice = "pass a connection as transaction=, so that the wait reads the outbox too"
+            raise ValueError(f"job {id!r} was added in a transaction; {advice}")
+        return self._jobs.follow(id, kind, transaction)
 
     async def _update(self, waiter: Waiter, id: str, data: object, options: Json) -> Outcome:
         body = None if data is ... else encode_data(data, "data", self._encoder)
@@ -69,8 +79,8 @@ class JobMethods[Data](_Methods):
 
         Args:
             timeout: How long to wait; without a limit by default. The job goes on afterwards.
-            transaction: For a job that may still be in the outbox: a connection, as `add` takes
-                it, whose own transaction has committed.
+            transaction: Needed for a job that was added in a transaction: a connection, as `add`
+                takes it, whose own transaction has committed.
 
         Raises:
             ResultError: The job has no result, or none in time. Its `reason` says why.

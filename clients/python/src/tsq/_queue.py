@@ -1,6 +1,7 @@
 """Queues of background jobs."""
 
 import inspect
+from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
@@ -54,6 +55,8 @@ _Cancelled = bool | Literal["outbox"] | Outcome
 _MAX_VERSION = 2**53 - 1
 _init_job = inspect.unwrap(NewJob.__init__)
 """`add` knows its arguments, and saves the cost of explaining a wrong call."""
+
+_MAX_OUTBOX_IDS = 1_000
 
 
 @watch_assignments
@@ -143,6 +146,7 @@ class _BaseQueue:
             self._transport, name, channel, format_settings(declared), definitions, version
         )
         self._real_jobs = Jobs(self._channel, Outbox(name, outbox_table))
+        self._outbox_ids = deque[str](maxlen=_MAX_OUTBOX_IDS)
         self._given_schedules = schedules if isinstance(schedules, dict) else {}
         # Django's checks make queues only to test their options, and its worker declares them.
         if not str(caller().f_globals.get("__name__")).startswith("tsq.django"):
@@ -180,6 +184,8 @@ class _BaseQueue:
             checked.append(self._outgoing(job))
         with send_span(self._tracing, self.name, [one.headers for one in checked]):
             results = await self._jobs.add(waiter, checked, transaction)
+        if transaction is not None:
+            self._outbox_ids.extend(result.id for result in results)
         if running_job.get() is not None:
             for one, result in zip(checked, results, strict=True):
                 # The relay would meet the same duplicate, and could not tell anyone.

@@ -1,0 +1,26 @@
+package tsq
+
+import (
+	"slices"
+	"sync"
+)
+
+const maxRecentIDs = 1000
+
+// recentIDs remembers the latest ids that it was given. Its zero value is empty.
+type recentIDs struct {
+	mutex sync.Mutex
+	ids   []string
+}
+
+func (r *recentIDs) add(id string) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.ids = append(r.ids[max(len(r.ids)+1-maxRecentIDs, 0):], id)
+}
+
+func (r *recentIDs) has(id string) bool {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	return slices.Contains(r.ids, id)
+}
