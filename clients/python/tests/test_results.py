@@ -1,11 +1,14 @@
 """Results, progress and stopping. interop/libraries/results.test.ts has what Go has too."""
 
 import asyncio
+import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from decimal import Decimal
 from json import JSONEncoder
+from urllib.parse import quote
+from urllib.request import urlopen
 
 import psycopg
 import pytest
@@ -195,6 +198,9 @@ def test_a_wait_outlasts_the_outbox_but_not_its_own_transaction(topic, url, post
         with pytest.raises(RuntimeError, match="commit before"):
             queue.result(id, transaction=db)
         db.commit()
+        for wait in (queue.result, queue.watch):
+            with pytest.raises(ValueError, match="pass a connection as transaction="):
+                wait(id)
         assert queue.result(id, transaction=db) == 7
 
 
@@ -241,6 +247,46 @@ def test_django_reads_results(site):
     """)
     statuses = worker.printed(r"answer is (\w+)", 5)
     assert statuses[1:] == ["READY", "FAILED", "FAILED", statuses[0]]
+
+
+def test_a_django_task_that_has_finished_without_a_result_is_successful(site, url):
+    site.options["keep_results"] = True
+    site.run("job_options(answer, id='a').enqueue(1)")
+    # Like a worker of 0.8.0, a plain consumer finishes the job and sends no result.
+    target = f"topic={site.queue.name}&channel=workers"
+    with urlopen(f"{url}/receive?{target}", b"") as response:
+        (message,) = json.load(response)["messages"]
+    urlopen(f"{url}/finish?token={quote(message['token'])}", b"").close()
+    assert "no_result" in site.run("""
+        import tsq
+        result = backend.get_result("a")
+        result.refresh()
+        assert result.is_finished and result.status != "FAILED" and not result.errors
+        try:
+            result.return_value
+        except tsq.ResultError as error:
+            print(error.reason)
+    """)
+
+
+def test_with_an_outbox_a_stop_waits_for_the_commit(site, postgres, outbox_table):
+    site.use_postgres(postgres)
+    site.options |= {"keep_results": True, "outbox_table": outbox_table}
+    site.worker()
+    site.run("""
+        from django.db import transaction
+        queue = backend.queue()
+        id = answer.enqueue("sleep").id
+        next(job for job in queue.watch(id) if job.progress == "asleep")
+        with transaction.atomic():
+            assert queue.cancel(id, running=True) == "on_commit"
+            transaction.set_rollback(True)
+        assert (queue.find(id).state, queue.find(id).stopping) == ("running", False)
+        with transaction.atomic():
+            assert queue.cancel(id, running=True) == "on_commit"
+            assert queue.cancel("none", running=True) is False
+        assert list(queue.watch(id))[-1].state == "cancelled"
+    """)
 
 
 def test_a_progress_that_is_too_large_is_logged_once(caplog: pytest.LogCaptureFixture) -> None:

@@ -1,6 +1,7 @@
 """The queue of a backend that enqueues through the outbox."""
 
 from collections.abc import Generator, Iterable
+from functools import partial
 from typing import Any
 
 from django.db import connections
@@ -9,12 +10,12 @@ from .._arguments.values import id_of
 from .._calls import fake
 from .._errors import UnavailableError
 from .._found import FoundJob, Outcome
-from .._http.waiting import Waiter, run_blocking
+from .._http.waiting import Waiter, run, run_blocking
 from .._models import Added, NewJob
 from .._queue import Queue
 from .._runtime import warn_once
 from ._advice import TAKEN_ID
-from ._commit import is_in_test_case
+from ._commit import is_in_test_case, transactions_to_await
 from ._commit_queue import cancel_after_commit
 
 
@@ -48,9 +49,10 @@ class OutboxQueue(Queue):
         return super().watch(id, transaction=self._or_default(transaction))
 
     def cancel(self, id: str, *, running: bool = False, transaction: object = None) -> Any:
-        # A row cannot stop a job, so that acts at once, like the other calls.
-        if transaction is not None or (running and self._in_outbox(id) is None):
+        if transaction is not None:
             return super().cancel(id, running=running, transaction=transaction)
+        if running and self._in_outbox(id) is None:
+            return self._stop(id)
         if databases := faked_transactions(self._database):
             return cancel_after_commit(databases, self, id, super().cancel) and "outbox"
         try:
@@ -68,6 +70,24 @@ class OutboxQueue(Queue):
             if job.state != "outbox" and not self._is_in_transaction():
                 return super().cancel(id)  # nsqd can tell at once whether it was in time.
         return super().cancel(id, transaction=connections[self._database])
+
+    def _stop(self, id: str) -> Any:
+        """A row cannot stop a job, so within a transaction that waits for the commit."""
+        stop = partial(super().cancel, running=True)
+        if not (databases := transactions_to_await()):
+            return stop(id)
+        targets = [id] if fake.active() is not None else self._message_ids(id)
+
+        def stop_targets(_: str) -> bool:
+            outcomes = [stop(target) for target in targets]
+            return any(outcomes)
+
+        return cancel_after_commit(databases, self, id, stop_targets, running=True) and "on_commit"
+
+    def _message_ids(self, id: str) -> list[str]:
+        """Unlike the id, these cannot name a later task that the relay publishes meanwhile."""
+        job = run(self._jobs.answer(Waiter(), {"op": "find", "id": id_of(id)})).get("job", {})
+        return [one["message_id"] for one in (job, job.get("running")) if one]
 
     def update(self, id: str, **changes: Any) -> Outcome:
         outcome = self._in_outbox(id)

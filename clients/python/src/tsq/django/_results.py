@@ -61,6 +61,8 @@ def _outcome_of(queue: Queue, job: FoundJob) -> dict[str, Any]:
     except ResultError as error:
         if error.reason == "timeout":
             return {"status": status.RUNNING}
+        if error.reason == "no_result":  # The work is done, and FAILED would invite a repeat.
+            return ended | {"status": SUCCESSFUL, "_return_value": error}
         if error.reason == "dead" and job.error:
             failure = _error_of(job.error, _stack_of(queue, job.id) or job.error)
         else:

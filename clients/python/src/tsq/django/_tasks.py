@@ -8,6 +8,8 @@ import django
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 
+from .._errors import ResultError
+
 # A project may still use the backport after its upgrade to Django 6.
 _has_backport = settings.configured and "django_tasks" in settings.INSTALLED_APPS
 _package = "django_tasks" if _has_backport or django.VERSION < (6, 0) else "django.tasks"
@@ -40,9 +42,21 @@ BaseTaskBackend: Any = import_module(f"{_package}.backends.base").BaseTaskBacken
 SUCCESSFUL = getattr(base.TaskResultStatus, "SUCCESSFUL", None) or base.TaskResultStatus.SUCCEEDED
 
 
+class TaskResult(base.TaskResult):
+    """A task can succeed without a stored return value, which differs from the value `None`."""
+
+    __slots__ = ()
+
+    @property
+    def return_value(self) -> Any:
+        if isinstance(value := super().return_value, ResultError):
+            raise value
+        return value
+
+
 def new_result(task: Any, id: str, args: object, kwargs: object, backend: str) -> Any:
     """Raises `TypeError` for arguments that JSON cannot hold."""
-    return base.TaskResult(
+    return TaskResult(
         task=task,
         id=id,
         status=base.TaskResultStatus.READY,
