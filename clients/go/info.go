@@ -122,7 +122,7 @@ func isReplyOfNsqd(path string, body []byte) bool {
 	case "/pub":
 		return string(body) == "OK" || messageID.Match(body)
 	case "/delivering":
-		return string(body) == "OK"
+		return string(body) == "OK" || bytes.HasPrefix(body, []byte("OK - "))
 	case "/channel/pause", "/channel/unpause":
 		return len(body) == 0 || bytes.Contains(body, []byte(`"scope"`))
 	}

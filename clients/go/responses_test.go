@@ -30,3 +30,11 @@ func TestFinishesGatherOnlyWhileNothingWaitsForThem(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeThatLacksSomethingIsStillNsqd(t *testing.T) {
+	for body, want := range map[string]bool{"OK": true, "OK - no quorum": true, "OK - shards out of reach: 1, 5": true, "OKAY": false} {
+		if got := isReplyOfNsqd("/delivering", []byte(body)); got != want {
+			t.Errorf("%q: got %t", body, got)
+		}
+	}
+}

@@ -5,7 +5,10 @@ import re
 from .._models import Json
 
 _ERROR_CODE = re.compile(r"[A-Z][A-Z0-9_]+(?: |$)")
-_TEXT_BY_ROUTE = {"/pub": re.compile(rb"OK|[0-9a-f]{16}"), "/delivering": re.compile(rb"OK")}
+_TEXT_BY_ROUTE = {
+    "/pub": re.compile(rb"OK|[0-9a-f]{16}"),
+    "/delivering": re.compile(rb"OK(?: - .+)?"),
+}
 _FIELD_BY_ROUTE = {
     "/calls": "replies",
     "/channel/declare": "warnings",
