@@ -209,6 +209,33 @@ test('a topic that nsqd refuses waits, and holds up no other', { skip }, async (
   assert.equal((await relay.request('GET', '/ready')).status, 200)
 })
 
+test(
+  'a relay reads the settings of a topic with the secret in --producer-opt',
+  { skip },
+  async () => {
+    await using db = await connect(url)
+    await db.query((await outboxCommand('create', '--print', '--table=by_option')).out)
+    using folder = new TempFolder('outbox')
+    writeFileSync(
+      folder.at('users.toml'),
+      `[[users]]\nname = "relay"\npassword_hash = "${await hashPassword('password')}"\nauthorizations = [{ topic = ".*", permissions = ["publish"] }]`,
+    )
+    writeFileSync(folder.at('nsqd.toml'), '[[topics]]\nmatch = "*"\ndedupe_by = "off"')
+    await using nsqd = await NsqdProcess.start({
+      flags: [`--auth-users-file=${folder.at('users.toml')}`, `--config=${folder.at('nsqd.toml')}`],
+    })
+    await db.query("INSERT INTO by_option (topic, body) VALUES ('t', 'x')")
+    await using relay = await startRelay(
+      url,
+      nsqd,
+      '--table=by_option',
+      '--producer-opt=auth_secret,relay:password',
+    )
+    await until('the relay has checked the topic', () => relay.output.includes('deduplicate'))
+    assert.match(relay.output, /the topic does not deduplicate/)
+  },
+)
+
 test('a relay without an nsqd finds one that registers with nsqlookupd', { skip }, async () => {
   await using db = await connect(url)
   const tables = ['by_command', 'in_process']

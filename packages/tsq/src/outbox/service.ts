@@ -83,7 +83,13 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
     )
   const servers = nsqdHttp.length > 0 ? { nsqd: nsqdHttp } : { lookupd }
   const topicCheck = new TopicCheck(
-    canCheck ? { ...servers, authSecret, tls: httpTlsOf(options.producerOpt) } : undefined,
+    canCheck
+      ? {
+          ...servers,
+          authSecret: poolOptions.authSecret ?? '',
+          tls: httpTlsOf(options.producerOpt),
+        }
+      : undefined,
     () => producer.nodes.length,
     (topic, text) => logger.child({ topic }).warn(text),
   )
