@@ -275,9 +275,12 @@ function deletedEarlyFinding(nodes: readonly NodeReport[], topic: string): Findi
     ...(affected.some(({ history }) => history) ? ['a replay lacks them despite retain_for'] : []),
     ...(losesIds ? ['after a restart their duplicates are stored again despite dedupe_for'] : []),
   ]
+  // A partition keeps that record when it moves to another node.
+  const isPartitioned = nodes.some(({ topics }) => topics.get(topic)?.partitions !== undefined)
+  const where = isPartitioned ? '' : ` on ${listed(affected.map(({ address }) => address))}`
   return finding('DELETED_EARLY', {
     level: losesIds ? 'warning' : 'notice',
-    cause: `a full disk on ${listed(affected.map(({ address }) => address))} has deleted the finished messages of topic ${topic} up to ${until}: ${effects.join(', and ')}`,
+    cause: `a full disk${where} has deleted the finished messages of topic ${topic} up to ${until}: ${effects.join(', and ')}`,
     advice: losesIds ? 'ids' : 'history',
     link: topicLink(topic),
   })
