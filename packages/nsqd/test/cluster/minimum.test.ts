@@ -43,6 +43,22 @@ test('a node joins beside one of the minimum release', async () => {
   assert.deepEqual(added.coordinator.peers.lacking('migrates_number_keys'), [previous.name])
 })
 
+for (const keepsResults of [false, true]) {
+  test(`a late node without results gets ${keepsResults ? 'no shard once a queue keeps them' : 'shards while no queue keeps them'}`, async () => {
+    const cluster = new SimulatedCluster(SEED)
+    const upgraded = cluster.add()
+    await cluster.timeline.until(() => upgraded.isListening, 10_000)
+    await cluster.timeline.pass(5_000)
+    await cluster.change({
+      kind: 'set',
+      values: { partitions: 6, keep_results: keepsResults ? 'yes' : 'no' },
+    })
+    const late = await addWithout(cluster, /,"results"/)
+    await cluster.timeline.pass(150_000)
+    assert.equal(late.coordinator.peers.self.shards.length > 0, !keepsResults)
+  })
+}
+
 test('a header or several fields are refused as an id or a key while a node would misread them', async () => {
   const cluster = new SimulatedCluster(SEED)
   const previous = await addWithout(cluster, /,"message_fields"/)
