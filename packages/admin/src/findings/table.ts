@@ -43,7 +43,7 @@ const LETTERS =
 const KEPT =
   `${LARGEST}, and keeps finished messages for its {setting}. Shorten that with "tsq topic set {topic} {setting}=<duration>"` as const
 const RECORDS =
-  `${LARGEST}, with the records and results of finished jobs. Keep fewer with "tsq topic set <queue> keep_finished=<duration>"` as const
+  `${LARGEST}, with the records and results of finished jobs. Keep fewer with "tsq topic set <queue> keep_finished=<duration>", and let any parent end that still waits for its children` as const
 
 export const DISK_SPACE_ADVICE = {
   backlog: `${BACKLOG}. Otherwise ${MAKE_ROOM}.`,

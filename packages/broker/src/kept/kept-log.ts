@@ -240,19 +240,25 @@ export class KeptLog {
     this.saveMarks()
   }
 
-  /** The oldest segment with records that may be discarded to make room. A result may not, since it has no other copy. */
+  /** The oldest segment with records that may be discarded to make room. A result that is due to be kept may not, since it has no other copy. */
   get #expendable(): SegmentView | undefined {
     const { channel } = this
     const { name, log, releasedSequence } = this.#part
-    if (channel === undefined || !isRecordTopic(name) || this.#holdsResults()) return undefined
+    if (channel === undefined || !isRecordTopic(name)) return undefined
     const first = Math.max(firstKeptIn(channel), channel.cursor)
     if (first >= releasedSequence) return undefined
     for (const segment of log.segmentsBelow(Infinity)) {
       if (segment.endSequence <= first) continue
+      if (this.#holdsResults() && !this.#isOverdue(segment)) return undefined
       const end = Math.min(segment.endSequence, releasedSequence)
       return this.needed.firstIn(first, end) === end ? segment : undefined
     }
     return undefined
+  }
+
+  /** Whether its records have outlasted `keep_finished`, as they do for the retry of a dead parent. */
+  #isOverdue(segment: SegmentView): boolean {
+    return segment.newestMs() + BATCH_SPAN_MS + (this.#keptForMs ?? Infinity) < this.#clock.wallMs()
   }
 
   /** The time up to which {@link discardOldest} would discard records; Infinity if there are none. */

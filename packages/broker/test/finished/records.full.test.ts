@@ -203,6 +203,25 @@ test('a job that ends while publishes are refused still gets its record if its c
   assert.deepEqual(counts, [1, 0])
 })
 
+test('a full disk gives up the results that only a dead parent keeps', () => {
+  const topics = [{ match: 't', keep_results: true, keep_finished: '10s', max_attempts: 1, ...IDS }]
+  const broker = new ManualBroker(new FiniteDisk(1024 * KIB), { topics, maxBytesPerFile: 32 * KIB })
+  const consumer = broker.subscribe('t', 'c')
+  addFamily(broker, 'doc', ['7777'])
+  broker.pass(1_000)
+  consumer.finishAll()
+  broker.pass(1_000)
+  consumer.requeue(consumer.take()[0]!, 0)
+  broker.pass(120_000)
+  assert.equal(Number(recordsIn(broker).at(-1)!.name), 7777)
+  for (let i = 0; i < 400; i++) {
+    assert.equal(broker.publishAndRun('t', `${i}`.padEnd(4 * KIB)), 'acknowledged')
+    consumer.finishAll()
+    broker.pass(200)
+  }
+  assert.match(broker.notes.join(), /the disk is full, so the records .* are deleted early/)
+})
+
 test('a full disk spares the records that a waiting parent needs', () => {
   const options = { topics: [{ match: 't', ...ON, ...IDS }], maxBytesPerFile: 32 * KIB }
   const broker = new ManualBroker(new FiniteDisk(1024 * KIB), options)
