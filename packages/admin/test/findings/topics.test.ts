@@ -90,7 +90,8 @@ test('history and ids that a full disk has deleted are reported with their topic
 test('an early deletion names the node only if the log cannot have moved since', () => {
   const deleted = { deleted_early: { until_ms: 0, history: true, ids: false } }
   const causeOf = (fields: object) =>
-    topicFindings(nodes(fields)).find(({ code }) => code === 'DELETED_EARLY')!.cause
-  assert.match(causeOf(deleted), /^a full disk on n0:4151 has deleted/)
-  assert.match(causeOf({ ...deleted, partitions: [] }), /^a full disk has deleted/)
+    topicFindings(nodes({ ...deleted, ...fields })).find(({ code }) => code === 'DELETED_EARLY')!
+      .cause
+  assert.match(causeOf({}), /^a full disk on n0:4151 has deleted/)
+  assert.match(causeOf({ partitions: [] }), /^a full disk has deleted/)
 })
