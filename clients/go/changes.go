@@ -48,8 +48,15 @@ func (q *Queue[T]) CancelWithResult(ctx context.Context, id string) (Result, err
 // CancelRunning is like [Queue.CancelWithResult], but also stops a job that has started, and then
 // returns [ResultStopping]. Within a second, the handler's context is cancelled with [ErrCancelled].
 // The job is never retried. It is finished if its handler completes first, which [Queue.Watch] tells.
+// It does not reach a job in the outbox, which needs [Queue.CancelTx].
 func (q *Queue[T]) CancelRunning(ctx context.Context, id string) (Result, error) {
-	return q.change(ctx, "cancel", id, true)
+	result, err := q.change(ctx, "cancel", id, true)
+	if result == ResultNotFound {
+		if err := q.checkNotInOutbox(id, "CancelTx"); err != nil {
+			return "", err
+		}
+	}
+	return result, err
 }
 
 // Promote ends the delay of a delayed job, or of one that waits for a retry, and returns

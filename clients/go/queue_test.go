@@ -164,14 +164,19 @@ func TestAddTxNeedsNoNsqdButAValidTable(t *testing.T) {
 	}
 }
 
-func TestAJobFromATransactionNeedsResultOfTx(t *testing.T) {
+func TestAJobFromATransactionNeedsTheCallsThatCoverTheOutbox(t *testing.T) {
 	s, tx := newStage(t, &tsq.QueueOptions{KeepResults: true}), tsq.Pgx(&pgxTx{rows: "[]"})
 	id := must(s.queue.AddTx(background, tx, 1, nil)).ID
 	_, err := tsq.ResultOf[int](background, s.queue, id)
 	says(t, err, "call ResultOfTx")
+	visit := func(*tsq.FoundJob[int]) bool { return true }
+	says(t, s.queue.Watch(background, id, visit), "call WatchTx")
+	_, err = s.queue.CancelRunning(background, id)
+	says(t, err, "call CancelTx")
 	// The outbox has no row, and no relay has published one.
 	_, err = tsq.ResultOfTx[int](background, s.queue, tx, id)
 	equal(t, errors.Is(err, tsq.ErrNotFound), true)
+	equal(t, errors.Is(s.queue.WatchTx(background, tx, id, visit), tsq.ErrNotFound), true)
 }
 
 func TestFindTxPrefersTheRowThatDecides(t *testing.T) {

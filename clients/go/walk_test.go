@@ -135,7 +135,7 @@ func change(target reflect.Value, edit func(reflect.Value)) {
 func run(t *testing.T, name string, index int, v *variation) (o outcome) {
 	w, f := newWorld(), callable(t, name)
 	defer w.stop()
-	if name == "Queue.Watch" || strings.HasPrefix(name, "ResultOf") {
+	if strings.HasPrefix(name, "Queue.Watch") || strings.HasPrefix(name, "ResultOf") {
 		w.finishJob()
 	}
 	args := make([]reflect.Value, f.Type().NumIn())

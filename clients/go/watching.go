@@ -57,11 +57,19 @@ func ResultOf[R, T any](ctx context.Context, q *Queue[T], id string) (result R, 
 	if err := q.checkByID(ctx, id); err != nil {
 		return result, err
 	}
-	// Until the relay has taken the job, nsqd would answer for an earlier one with its id.
-	if q.outboxIDs.has(id) {
-		return result, fmt.Errorf("tsq: job %q was added in a transaction; call ResultOfTx, which reads the outbox too", id)
+	if err := q.checkNotInOutbox(id, "ResultOfTx"); err != nil {
+		return result, err
 	}
 	return awaitResult[R](ctx, q, id)
+}
+
+// checkNotInOutbox names the call that a job from a transaction needs. Until the relay has taken
+// that job, nsqd would not know it, or answer for an earlier one with its id.
+func (q *Queue[T]) checkNotInOutbox(id, instead string) error {
+	if !q.outboxIDs.has(id) {
+		return nil
+	}
+	return fmt.Errorf("tsq: job %q was added in a transaction; call %s, which covers the outbox too", id, instead)
 }
 
 func awaitResult[R, T any](ctx context.Context, q *Queue[T], id string) (result R, err error) {
@@ -95,11 +103,30 @@ func ResultOfTx[R, T any](ctx context.Context, q *Queue[T], tx Tx, id string) (r
 // Watch calls visit with a job, without its data, now and after each change of its state or its
 // progress. It returns nil once the job has ended or visit has returned false. A visit that is slower
 // than the job gets the latest change, and always the last one. If there is no such job, or ctx reaches
-// its deadline, the error is a [*ResultError].
+// its deadline, the error is a [*ResultError]. A job that was added in a transaction needs [Queue.WatchTx].
 func (q *Queue[T]) Watch(ctx context.Context, id string, visit func(*FoundJob[T]) bool) error {
 	if err := q.checkByID(ctx, id); err != nil {
 		return err
 	}
+	if err := q.checkNotInOutbox(id, "WatchTx"); err != nil {
+		return err
+	}
+	return q.watch(ctx, id, visit)
+}
+
+// WatchTx is like [Queue.Watch], for a job that may still be in the outbox. It reads that through
+// tx, which should be a pool, and first calls visit once the relay has taken the job.
+func (q *Queue[T]) WatchTx(ctx context.Context, tx Tx, id string, visit func(*FoundJob[T]) bool) error {
+	if err := q.checkByID(ctx, id); err != nil {
+		return err
+	}
+	if err := q.outlastOutbox(ctx, tx, id); err != nil {
+		return waitError(ctx, id, err)
+	}
+	return q.watch(ctx, id, visit)
+}
+
+func (q *Queue[T]) watch(ctx context.Context, id string, visit func(*FoundJob[T]) bool) error {
 	if visit == nil {
 		return errors.New("tsq: the function for Watch is nil")
 	}

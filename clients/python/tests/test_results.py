@@ -197,6 +197,8 @@ def test_a_wait_outlasts_the_outbox_but_not_its_own_transaction(topic, url, post
         id = queue.add(7, transaction=db).id
         with pytest.raises(RuntimeError, match="commit before"):
             queue.result(id, transaction=db)
+        with pytest.raises(ValueError, match="covers the outbox too"):
+            queue.cancel(id, running=True)
         db.commit()
         for wait in (queue.result, queue.watch):
             with pytest.raises(ValueError, match="pass a connection as transaction="):

@@ -219,7 +219,11 @@ class _BaseQueue:
         if running and transaction is not None:
             raise ValueError("running=True takes no transaction, since the outbox stops no job")
         if running:
-            return await operations.change(self._jobs, waiter, "cancel", id, running=True)
+            outcome = await operations.change(self._jobs, waiter, "cancel", id, running=True)
+            if outcome == "not_found" and id in self._outbox_ids:
+                advice = "call cancel(id, transaction=...), which covers the outbox too"
+                raise ValueError(f"job {id!r} was added in a transaction; {advice}")
+            return outcome
         if transaction is None:
             is_cancelled = await operations.change(self._jobs, waiter, "cancel", id) == "cancelled"
             if not is_cancelled:

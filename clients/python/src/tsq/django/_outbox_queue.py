@@ -1,5 +1,6 @@
 """The queue of a backend that enqueues through the outbox."""
 
+from collections import deque
 from collections.abc import Generator, Iterable
 from functools import partial
 from typing import Any
@@ -33,6 +34,7 @@ class OutboxQueue(Queue):
     def __init__(self, database: str, **arguments: Any) -> None:
         super().__init__(**arguments)
         self._database = database
+        self._outbox_ids = deque(maxlen=0)  # Each of its calls reads the outbox itself.
 
     def add_bulk(
         self, jobs: Iterable[NewJob], *, transaction: object = None, **options: Any
