@@ -60,15 +60,24 @@ export function changingSettings(
       }
     },
     async apply() {
-      const before = await unlessRefused(read())
+      const before = await read().catch((error: unknown) => {
+        if (error instanceof AdminError) return error
+        throw error
+      })
       const result = await (channel === undefined
         ? admin.setTopicSettings(topic, change, options)
         : admin.setChannelSettings(topic, channel, change))
-      if (before !== undefined && valuesOf(before) === valuesOf(result)) {
+      if (!(before instanceof AdminError) && valuesOf(before) === valuesOf(result)) {
         const summary = `Nothing was changed: ${subject} has these values already.`
         return applied(result, { kind: 'unchanged', summary })
       }
-      return applied(result, { kind: 'done', summary: `Saved ${stated} for ${subject}.` })
+      // The name may be mistyped.
+      const isNew = before instanceof AdminError && before.code === 'TOPIC_NOT_FOUND'
+      const creation = isNew ? ', which did not exist and has been created' : ''
+      return applied(result, {
+        kind: 'done',
+        summary: `Saved ${stated} for ${subject}${creation}.`,
+      })
     },
   }
 }
