@@ -37,13 +37,14 @@ const NONE = { none: '' } as const
 const MAKE_ROOM = 'enlarge the disk, or remove other files until "df" shows {room} available'
 const RAISE_LIMIT = 'give NATS more room: raise max_file_store, or enlarge its disks'
 const LARGEST = 'Topic {topic} takes the most space ({size})'
-const BACKLOG = `${LARGEST}, with {count} unfinished in {where}. Let consumers catch up` as const
+const BACKLOG =
+  `${LARGEST}, with {count} unfinished in {where}. Let consumers catch up, or delete a channel that nobody needs` as const
 const LETTERS =
   `${LARGEST}, with {count} as dead letters. Fix their handler and run "tsq dead return"` as const
 const KEPT =
   `${LARGEST}, and keeps finished messages for its {setting}. Shorten that with "tsq topic set {topic} {setting}=<duration>"` as const
 const RECORDS =
-  `${LARGEST}, with the records and results of finished jobs. Keep fewer with "tsq topic set <queue> keep_finished=<duration>", and let any parent end that still waits for its children` as const
+  `${LARGEST}, with the records and results of finished jobs. Keep fewer with "tsq topic set <queue> keep_finished=<duration>". Records outlast that for a parent that waits for its children or is dead, which "tsq list" shows with --state=delayed or --state=dead` as const
 
 export const DISK_SPACE_ADVICE = {
   backlog: `${BACKLOG}. Otherwise ${MAKE_ROOM}.`,
