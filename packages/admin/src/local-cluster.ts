@@ -8,6 +8,16 @@ import { listsNodes } from './locate.ts'
 
 const DEFAULTS = { lookupd: '127.0.0.1:4161', nsqd: '127.0.0.1:4151' }
 
+/** A local server accepts connections, but does not answer. */
+class SilentServer extends AdminError {
+  readonly address: string
+
+  constructor(address: string, message: string) {
+    super('NO_CLUSTER', message)
+    this.address = address
+  }
+}
+
 /**
  * The local nsqlookupd, else a local nsqd that gossips, else a standalone local nsqd.
  *
@@ -26,6 +36,19 @@ export async function localCluster(api: Api, addresses = DEFAULTS): Promise<Serv
   if (['[]', 'null'].includes(configured.trim())) return { lookupds: [], nsqds: [nsqd] }
   const problem = `the nsqd at ${nsqd} belongs to a cluster, but no nsqlookupd listens at ${addresses.lookupd}`
   throw new AdminError('NO_CLUSTER', problem)
+}
+
+/** Like {@link localCluster}, for a diagnosis. A server that hangs is its subject, and no reason to give up. */
+export async function localClusterToInspect(api: Api, addresses = DEFAULTS): Promise<Servers> {
+  try {
+    return await localCluster(api, addresses)
+  } catch (error) {
+    if (!(error instanceof SilentServer)) throw error
+    const { address } = error
+    return address === addresses.nsqd
+      ? { lookupds: [], nsqds: [address] }
+      : { lookupds: [address], nsqds: [] }
+  }
 }
 
 /** The local server that lists all nodes, if there is one. @throws {AdminError} `NO_CLUSTER` if one listens but fails. */
@@ -49,7 +72,10 @@ async function findLookupd(
       if (!(error instanceof SourceError)) throw error
       const isRefused = (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
       if (isRefused) continue
-      throw new AdminError('NO_CLUSTER', `cannot list the cluster's nodes: ${error.message}`)
+      const message = `cannot list the cluster's nodes: ${error.message}`
+      throw error.isTimeout
+        ? new SilentServer(address, message)
+        : new AdminError('NO_CLUSTER', message)
     }
   }
   return undefined

@@ -16,7 +16,7 @@ import { missingServers } from './findings/replication.ts'
 import { type NodeReport, reportOf } from './findings/report.ts'
 import { Api, type ApiOptions } from './http/api.ts'
 import type { SourceError } from './http/upstream-error.ts'
-import { localCluster } from './local-cluster.ts'
+import { localClusterToInspect } from './local-cluster.ts'
 import { lookupdTraces } from './lookupd-traces.ts'
 import { httpAddressOf } from './node-info.ts'
 import { tooOldAmong } from './oldest-release.ts'
@@ -73,7 +73,7 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
   const api = new Api({ ...common, requestTimeoutMs: REQUEST_TIMEOUT_MS })
   const patientApi = new Api({ ...common, requestTimeoutMs: DIAGNOSIS_TIMEOUT_MS })
   try {
-    const { lookupds, nsqds } = servers ?? (await localCluster(api))
+    const { lookupds, nsqds } = servers ?? (await localClusterToInspect(api))
     const survey = new Survey(api)
     const [lists, traces] = await Promise.all([
       survey.registered(lookupds),
