@@ -38,7 +38,7 @@ export async function localCluster(api: Api, addresses = DEFAULTS): Promise<Serv
   throw new AdminError('NO_CLUSTER', problem)
 }
 
-/** Like {@link localCluster}, for a diagnosis. A server that hangs is its subject, and no reason to give up. */
+/** Like {@link localCluster}, for a diagnosis. A server that hangs is returned too, so that the diagnosis reports it. */
 export async function localClusterToInspect(api: Api, addresses = DEFAULTS): Promise<Servers> {
   try {
     return await localCluster(api, addresses)

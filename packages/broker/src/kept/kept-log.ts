@@ -240,7 +240,7 @@ export class KeptLog {
     this.saveMarks()
   }
 
-  /** The oldest segment with records that may be discarded to make room. A result that is due to be kept may not, since it has no other copy. */
+  /** The oldest segment with records that may be discarded to make room. Results within `keep_finished` are spared, since they have no other copy. */
   get #expendable(): SegmentView | undefined {
     const { channel } = this
     const { name, log, releasedSequence } = this.#part

@@ -74,7 +74,7 @@ class OutboxQueue(Queue):
         return super().cancel(id, transaction=connections[self._database])
 
     def _stop(self, id: str) -> Any:
-        """A row cannot stop a job, so within a transaction that waits for the commit."""
+        """A row cannot stop a job, so a stop inside a transaction waits for the commit instead."""
         stop = partial(super().cancel, running=True)
         if not (databases := transactions_to_await()):
             return stop(id)
