@@ -26,8 +26,6 @@ USER 1000:1000
 # Where an nsqd without --data-path keeps its messages.
 WORKDIR /data
 VOLUME /data
-# Unless it replicates, nsqd runs with --ack-after=fsync. A flag, a variable or its configuration file overrides that.
-ENV TSQ_NSQD_SYNC_BY_DEFAULT=true
 EXPOSE 4150 4151 4160 4161 4171 7946 7946/udp
 # The usual HTTP ports of nsqd, nsqlookupd and nsqadmin. With others, and for the tools: --no-healthcheck.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=10s \

@@ -62,7 +62,7 @@ async function main(): Promise<void> {
     const ours = bundled('nsqd')
     const target =
       values.nsqd === undefined
-        ? { name: 'our nsqd', command: process.execPath, args: [ours] }
+        ? { name: 'our nsqd', command: process.execPath, args: [ours, '--ack-after=write'] }
         : { name: values.nsqd, command: values.nsqd, args: ['--mem-queue-size=1000000'] }
     await using nsqd = await startNsqd({ ...target, isPeer: false }, folder)
     for (let repeat = 0; repeat < Number(values.repeats); repeat++) {

@@ -102,7 +102,11 @@ async function clusterOf(checkout: string): Promise<ReplicatedCluster> {
 /** Creates a topic for the load, and returns where it is. */
 async function prepare({ settings }: Load, checkout: string, topic: string): Promise<string[]> {
   if (settings?.partitions === undefined) {
-    const nsqd = await NsqdProcess.start({ command: nsqdCommand(checkout), killsOnDispose: true })
+    const nsqd = await NsqdProcess.start({
+      command: nsqdCommand(checkout),
+      flags: ['--ack-after=write'],
+      killsOnDispose: true,
+    })
     cleanUps.push(() => nsqd[Symbol.asyncDispose]())
     await nsqd.createTopic(topic)
     if (settings !== undefined) await nsqd.configureTopic(topic, settings)

@@ -59,7 +59,8 @@ function tsq(name: string, checkout: string, ...nodeFlags: string[]): Contender 
   return {
     name,
     can: () => true,
-    command: (to) => [process.execPath, ...nodeFlags, program, ...flagsOf(to)],
+    // NSQ does not sync before it acknowledges, so this is the level to compare with.
+    command: (to) => [process.execPath, ...nodeFlags, program, ...flagsOf(to), '--ack-after=write'],
   }
 }
 

@@ -40,7 +40,11 @@ class Run {
 }
 
 export async function fanOutInTsq(events: number, hasFilters: boolean): Promise<Reading> {
-  await using nsqd = await NsqdProcess.start({ command: nsqdCommand(), killsOnDispose: true })
+  await using nsqd = await NsqdProcess.start({
+    command: nsqdCommand(),
+    flags: ['--ack-after=write'],
+    killsOnDispose: true,
+  })
   await using producer = new Producer({ nsqd: nsqd.tcpAddress })
   for (const type of TYPES) {
     await nsqd.createTopic(TOPIC, type)

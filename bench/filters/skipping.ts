@@ -12,7 +12,11 @@ const WAIT = { timeoutMs: 600_000, everyMs: 50 }
 
 /** @param keepsTenth whether one type matches. Otherwise none does. */
 export async function skipBacklog(events: number, keepsTenth: boolean): Promise<Reading> {
-  await using nsqd = await NsqdProcess.start({ command: nsqdCommand(), killsOnDispose: true })
+  await using nsqd = await NsqdProcess.start({
+    command: nsqdCommand(),
+    flags: ['--ack-after=write'],
+    killsOnDispose: true,
+  })
   await using producer = new Producer({ nsqd: nsqd.tcpAddress })
   await nsqd.createTopic(TOPIC, CHANNEL)
   const batches = Math.ceil(events / BATCH)

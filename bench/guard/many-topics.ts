@@ -43,7 +43,12 @@ async function shutDown(nsqd: NsqdProcess): Promise<number> {
 function guarded(name: string, measure: (nsqd: NsqdProcess) => Promise<number>): GuardedWorkload {
   const run = async (script: string, dataPath: string): Promise<number> => {
     const command = [process.execPath, script]
-    await using nsqd = await NsqdProcess.start({ command, dataPath, killsOnDispose: true })
+    await using nsqd = await NsqdProcess.start({
+      command,
+      dataPath,
+      flags: ['--ack-after=write'],
+      killsOnDispose: true,
+    })
     return (await measure(nsqd)) / COUNT
   }
   return {

@@ -29,6 +29,9 @@ interface Variant {
   readonly flags?: readonly string[]
 }
 
+/** These workloads measure CPU time, which the timing of syncs would blur. */
+const UNSYNCED = ['--ack-after=write']
+
 function costOf({ values, problems }: Measurement): number {
   if (problems.length > 0) throw new Error(problems.join('; '))
   if (values.serverMicros === undefined) throw new Error('cannot read CPU time from /proc')
@@ -57,7 +60,7 @@ function guarded(
   workload: Workload | RepeatableWorkload,
   variant: Variant = {},
 ): GuardedWorkload {
-  const { messages = 500_000, seconds = 30, setting, form, flags = [] } = variant
+  const { messages = 500_000, seconds = 30, setting, form, flags = UNSYNCED } = variant
   const options = { ...parseOptions([])!, messages, seconds, form: { ...PLAIN, ...form } }
   return {
     name,

@@ -75,7 +75,8 @@ async function measureSet(
   const tools = buildTools(folder.path)
   const nsq = built('nsqd')
   const commands: Record<ServerName, string[]> = {
-    tsq: [process.execPath, bundled('nsqd')],
+    // NSQ does not sync before it acknowledges, so this is the level to compare with.
+    tsq: [process.execPath, bundled('nsqd'), '--ack-after=write'],
     'NSQ in memory': [nsq, IN_MEMORY],
     'NSQ with default flags': [nsq],
   }

@@ -37,7 +37,7 @@ export interface Drained {
 }
 
 export async function drain(program: string, backlog: Backlog, folder: string): Promise<Drained> {
-  const target = { name: program, isPeer: false, ...startable(program, []) }
+  const target = { name: program, isPeer: false, ...startable(program, ['--ack-after=write']) }
   await using nsqd = await startNsqd(target, folder)
   const random = new Random(1)
   await fill(nsqd, backlog, random)

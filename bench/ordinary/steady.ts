@@ -58,7 +58,10 @@ export class SteadyRun implements AsyncDisposable {
 
   static async start(program: string, load: Load, folder: string): Promise<SteadyRun> {
     const flags = load.layer === 'tls_v1' ? tlsFlags(folder) : []
-    const target = { name: program, isPeer: !program.endsWith('.js'), ...startable(program, flags) }
+    const isPeer = !program.endsWith('.js')
+    // NSQ does not sync before it acknowledges, so this is the level to compare with.
+    if (!isPeer) flags.push('--ack-after=write')
+    const target = { name: program, isPeer, ...startable(program, flags) }
     const run = new SteadyRun(await startNsqd(target, folder), load)
     try {
       for (let i = 0; i < PRODUCERS; i++) run.#producers.push(await run.#connect())

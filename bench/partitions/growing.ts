@@ -47,7 +47,7 @@ const command = nsqdCommand()
 
 /** Returns the id of one job in each bulk. */
 async function fill(dataPath: string, jobs: number): Promise<string[]> {
-  await using nsqd = await NsqdProcess.start({ command, dataPath })
+  await using nsqd = await NsqdProcess.start({ command, dataPath, flags: ['--ack-after=write'] })
   await using queue = new Queue(TOPIC, { connection: nsqd.httpAddress })
   const ids: string[] = []
   for (let from = 0; from < jobs; from += BULK) {

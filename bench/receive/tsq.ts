@@ -19,7 +19,11 @@ async function withNsqd<T>(
   connections: number,
   run: (nsqd: NsqdProcess, open: RawHttp[]) => Promise<T>,
 ): Promise<T> {
-  await using nsqd = await NsqdProcess.start({ command: nsqdCommand(), killsOnDispose: true })
+  await using nsqd = await NsqdProcess.start({
+    command: nsqdCommand(),
+    flags: ['--ack-after=write'],
+    killsOnDispose: true,
+  })
   await nsqd.createTopic(QUEUE, QUEUE)
   // Above its usual share of connections, HTTP takes more only while it has a consumer.
   await nsqd.postOk(`${RECEIVE}&wait=0`)

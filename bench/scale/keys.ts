@@ -126,7 +126,11 @@ async function drain(nsqd: NsqdProcess, count: number): Promise<number> {
 }
 
 async function measure(count: number, layout: string, setting?: string): Promise<Reading> {
-  await using nsqd = new NsqdProcess({ command: nsqdCommand(), killsOnDispose: true })
+  await using nsqd = new NsqdProcess({
+    command: nsqdCommand(),
+    flags: ['--ack-after=write'],
+    killsOnDispose: true,
+  })
   await nsqd.listening()
   await nsqd.createTopic(TOPIC, CHANNEL)
   if (setting !== undefined) await nsqd.configureTopic(TOPIC, { [setting]: 'json:/k' })

@@ -52,6 +52,7 @@ async function run(state: State, size: number): Promise<Map<string, Reading>> {
     command:
       given.nsqd === undefined ? nsqdCommand() : [process.execPath, path.resolve(given.nsqd)],
     dataPath: folder.path,
+    flags: ['--ack-after=write'],
     killsOnDispose: true,
   })
   await nsqd.configureTopic('t', state.settings ?? {})

@@ -86,7 +86,8 @@ async function runOnce(
   options: ToolsOptions,
 ): Promise<ToolMetrics> {
   const room = await mkdtemp(path.join(folder, 'run-'))
-  const target = { isPeer: false, name: 'nsqd', ...startable(options.nsqd, []) }
+  const flags = options.nsqd.endsWith('.js') ? ['--ack-after=write'] : []
+  const target = { isPeer: false, name: 'nsqd', ...startable(options.nsqd, flags) }
   await using nsqd = await startNsqd(target, room)
   const output = path.join(room, 'output')
   await mkdir(output)

@@ -224,7 +224,7 @@ check_single_machine() {
   [ "${single_config-}" ] || fail "this machine already has an nsqd; nothing was changed. To let it join with its data, $advice"
   [ "$(sha256sum </etc/nsqd/nsqd.cfg)" = "$single_config  -" ] ||
     fail "/etc/nsqd/nsqd.cfg differs from the file that was given to --from; nothing was changed. Again $advice"
-  # The manual's unit sets this variable, which has no effect on a node that replicates.
+  # The unit of release 0.9.0 sets this variable, which has no effect.
   unit=$(systemctl show -p ExecStart -p Environment -p EnvironmentFiles nsqd | sed 's/TSQ_NSQD_SYNC_BY_DEFAULT=true//')
   flags='--config=/etc/nsqd/nsqd.cfg --data-path=/var/lib/nsqd'
   echo "$unit" | grep -qF "nsqd $flags ;" && ! echo "$unit" | grep -q -e TSQ_ -e '^EnvironmentFiles=.' ||

@@ -11,8 +11,6 @@ services:
     command: [nsqd]
     environment:
       TSQ_NSQD_DATA_PATH: /data
-      # Acknowledges a publish once it is on disk. TSQ_NSQD_ACK_AFTER or a configuration file overrides that.
-      TSQ_NSQD_SYNC_BY_DEFAULT: 'true'
       # Keeps web pages from reaching the published ports under their own host names (DNS rebinding).
       TSQ_NSQD_ALLOWED_HOST: localhost
       TSQ_NSQD_NODE_ID: '1'

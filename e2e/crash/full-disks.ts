@@ -8,9 +8,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { Client, NsqdProcess, TempFolder, until } from '@tsq/testing'
+import { Client, LoopDisk, NsqdProcess, TempFolder, until } from '@tsq/testing'
 
-import { LoopDisk } from './loop-disk.ts'
 import { fillUp } from './small-disk.ts'
 
 const TOPIC = 'orders'

@@ -10,9 +10,8 @@ import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs, promisify } from 'node:util'
 
-import { longRunSeed, NsqdProcess, Random, TempFolder, until } from '@tsq/testing'
+import { longRunSeed, LoopDisk, NsqdProcess, Random, TempFolder, until } from '@tsq/testing'
 
-import { LoopDisk } from './loop-disk.ts'
 import {
   type Load,
   NEW_TOPIC,
@@ -64,7 +63,9 @@ async function runUntilCut(
   { level, load, round }: { level: Level; load: Load; round: number },
 ): Promise<{ published: string[]; moves: number }> {
   const blocks = level === 'fsync' && round % 2 === 1
-  const flags = [...FLAGS, `--ack-after=${level}`, `--blocking-sync=${blocks}`]
+  // The level `fsync` gets no flag, because a bare nsqd must have it.
+  const flags = [...FLAGS, ...(level === 'write' ? ['--ack-after=write'] : [])]
+  if (blocks) flags.push('--blocking-sync')
   await using nsqd = await NsqdProcess.start({ dataPath, flags, killsOnDispose: true })
   const traffic = new Traffic(nsqd, load, random)
   await until('messages are moving', () => Object.values(traffic.moves).every((count) => count > 0))

@@ -7,9 +7,7 @@ import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 
-import { Client, NsqdProcess, TempFolder } from '@tsq/testing'
-
-import { LoopDisk } from './loop-disk.ts'
+import { Client, LoopDisk, NsqdProcess, TempFolder } from '@tsq/testing'
 
 const STUCK_MS = 2_000
 const run = promisify(execFile)

@@ -95,14 +95,10 @@ test('the chart asks for standbys', withHelm, () => {
   assert.doesNotMatch(renderYaml('tsq', REPLICATED, '--set=replication.standby=false'), /standby/)
 })
 
-test('the image, the unit, Compose and the chart make nsqd sync by default', withHelm, () => {
-  for (const [file, line] of [
-    ['Dockerfile', /^ENV TSQ_NSQD_SYNC_BY_DEFAULT=true$/m],
-    ['contrib/systemd/nsqd.service', /^Environment=TSQ_NSQD_SYNC_BY_DEFAULT=true$/m],
-    ['deploy/compose/single.yaml', /^ +TSQ_NSQD_SYNC_BY_DEFAULT: 'true'$/m],
-  ] as const)
-    assert.match(readFileSync(join(repositoryFolder, file), 'utf8'), line)
-  assert.match(renderYaml('tsq'), /- --sync-by-default$/m)
+test('the image, the unit, Compose and the chart leave the level to nsqd', withHelm, () => {
+  for (const file of ['Dockerfile', 'contrib/systemd/nsqd.service', 'deploy/compose/single.yaml'])
+    assert.doesNotMatch(readFileSync(join(repositoryFolder, file), 'utf8'), /ack.after/i)
+  assert.doesNotMatch(renderYaml('tsq'), /ack.after/i)
 })
 
 test(

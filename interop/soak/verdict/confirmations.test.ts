@@ -65,19 +65,11 @@ describe('the judge of confirmations', () => {
       for (const topic of TOPICS) assert.deepEqual(kinds({ ...local, topic }, FAULTY), [kind])
     })
 
-    it(`lets a power cut undo a ${request} only on its own machine, in a local topic, before the sync`, () => {
-      const inTime = { syncFailures: [on(1, 104, 105)] }
-      assert.deepEqual(kinds(local, inTime), [])
-      assert.deepEqual(kinds({ ...local, topic: PARTITIONED_TOPIC }, inTime), [kind])
-      for (const other of [on(2, 101), on(1, 104.1, 105), on(1, 98, 99)])
-        assert.deepEqual(kinds(local, { syncFailures: [other] }), [kind])
+    it(`lets no power cut undo a ${request}`, () => {
+      for (const topic of TOPICS)
+        assert.deepEqual(kinds({ ...local, topic }, { syncFailures: [on(1, 101, 105)] }), [kind])
     })
   }
-
-  it('lets no power cut excuse a delivery that came before it', () => {
-    const twice = message([finished(100), finished(101)])
-    assert.deepEqual(kinds(twice, { syncFailures: [on(1, 102)] }), ['undone'])
-  })
 
   it('lets no fault undo what the previous release has confirmed', () => {
     for (const [, one] of [broken.finish, broken.cancellation])

@@ -28,7 +28,7 @@ export function judgeLocalTopic(record: HttpRecord): Violation[] {
 /** The time for which each message was due and its node was working, until its first delivery. */
 export function localPauses(record: HttpRecord, nowMs: number): Pause[] {
   return record.messages
-    .filter((message) => message.topic === LOCAL_TOPIC && mustArrive(message, record))
+    .filter((message) => message.topic === LOCAL_TOPIC && mustArrive(message))
     .map(({ id, machine, sentMs, delayMs, deliveries }) => {
       const endMs = deliveries[0]?.endMs ?? nowMs
       const startMs = Math.min(sentMs + delayMs, endMs)

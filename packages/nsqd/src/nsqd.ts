@@ -43,6 +43,7 @@ import { NodeFiles } from './system/node-files.ts'
 import { PinnedVolume } from './system/pinned-volume.ts'
 import { explainFailedStart } from './system/read-advice.ts'
 import type { Lookupds } from './lookup/lookupds.ts'
+import { levelNotice } from './options/level-notice.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from './options/options.ts'
 import { type NodeAddresses, replicationFor } from './load-replication.ts'
 import { StaleCalls } from './jobs/stale-calls.ts'
@@ -279,6 +280,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     observeCollections()
     logger.info(VERSION_TEXT)
     logger.info(`ID: ${options.nodeId}`)
+    logger.info(levelNotice(options))
     const descriptors = shareDescriptors(
       openFilesLimit(),
       options.maxOpenFiles,

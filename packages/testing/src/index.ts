@@ -30,6 +30,7 @@ export { checkHistory, countViolations, describeViolations, sentSince } from './
 export type { ClientEvent, DeliveryCheck } from './delivery/history.ts'
 export { runInParts } from './in-parts.ts'
 export { longRunSeed } from './long-run-seed.ts'
+export { type FileSystem, LoopDisk } from './loop-disk.ts'
 export { KeyProgress } from './delivery/key-progress.ts'
 export type { Numbered } from './delivery/key-progress.ts'
 export { NatsCluster } from './daemons/nats-cluster.ts'

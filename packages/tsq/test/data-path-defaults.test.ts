@@ -3,8 +3,8 @@ import { readdirSync, statSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
-import { LOCK_FILE_NAME, resolveOptions } from '@tsq/daemon'
-import { nsqdOptions } from '@tsq/nsqd'
+import { createLogger, LOCK_FILE_NAME, resolveOptions } from '@tsq/daemon'
+import { Nsqd, nsqdOptions } from '@tsq/nsqd'
 import { TempFolder } from '@tsq/testing'
 
 import { Admin, openBroker, Producer } from '../src/index.ts'
@@ -19,14 +19,31 @@ function ackAfter(argv: string[], file = '', env = {}): unknown {
   return resolved.kind === 'options' ? resolved.values.ackAfter : resolved
 }
 
-test('--sync-by-default gives way to replication, and to --ack-after from any source', () => {
-  const flag = '--sync-by-default'
-  assert.equal(ackAfter([]), 'write')
-  assert.equal(ackAfter([flag]), 'fsync')
+test('nsqd syncs however it is started, unless --ack-after says otherwise', () => {
+  assert.equal(ackAfter([]), 'fsync')
+  assert.equal(ackAfter([], 'replicate_to = "nats://a:4222"'), 'fsync')
+  assert.equal(ackAfter([], 'ack_after = "write"'), 'write')
+  assert.equal(ackAfter([], '', { TSQ_NSQD_ACK_AFTER: 'memory' }), 'memory')
+})
+
+test('--sync-by-default is accepted from any source, and changes nothing', () => {
+  assert.equal(ackAfter(['--sync-by-default']), 'fsync')
+  assert.equal(ackAfter([], 'sync_by_default = false'), 'fsync')
   assert.equal(ackAfter([], '', { TSQ_NSQD_SYNC_BY_DEFAULT: 'true' }), 'fsync')
-  assert.equal(ackAfter([flag], 'replicate_to = "nats://a:4222"'), 'write')
-  assert.equal(ackAfter([flag], 'ack_after = "write"'), 'write')
-  assert.equal(ackAfter([flag], '', { TSQ_NSQD_ACK_AFTER: 'memory' }), 'memory')
+  assert.equal(ackAfter(['--sync-by-default', '--ack-after=write']), 'write')
+})
+
+test("nsqd's first log lines say what an OK means, and name the other choice", async () => {
+  using folder = new TempFolder('defaults')
+  const firstLines = async (options: object): Promise<string> => {
+    const lines: string[] = []
+    const logger = createLogger({ destination: { write: (line: string) => void lines.push(line) } })
+    const location = { dataPath: folder.path, tcpAddress: '127.0.0.1:0', httpAddress: '' }
+    await (await Nsqd.start({ ...options, ...location }, logger)).close()
+    return lines.slice(0, 3).join('')
+  }
+  assert.match(await firstLines({}), /awaits each message.*--ack-after=write.*durability=written/)
+  assert.match(await firstLines({ ackAfter: 'write' }), /a power cut can lose .* last 2s/)
 })
 
 const levelWith = async (options: object) => {

@@ -16,8 +16,9 @@ async function levelsIn(world: World) {
   return Object.fromEntries(topics.map(({ name, durability }) => [name, durability]))
 }
 
-test('on a bare nsqd, jobs and events are synced, unless they ask for less', async (t) => {
-  const { httpAddress: connection, tcpAddress, broker } = await startNsqd(t)
+test('with --ack-after=write, jobs and events are synced, unless they ask for less', async (t) => {
+  const nsqd = await startNsqd(t, 1, { ackAfter: 'write' })
+  const { httpAddress: connection, tcpAddress, broker } = nsqd
   await using jobs = new Queue('jobs', { connection })
   await using quick = new Queue('quick', { connection, settings: { durability: 'written' } })
   await using bus = new EventBus({ connection })

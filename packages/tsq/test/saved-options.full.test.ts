@@ -9,7 +9,7 @@ import { TempFolder } from '@tsq/testing'
 import { type DurableOptions, openBroker } from '../src/index.ts'
 
 const GIVEN = {
-  ackAfter: 'fsync',
+  ackAfter: 'write',
   msgTimeoutMs: 1_500,
   maxReqTimeoutMs: 168 * 3_600_000,
   maxDeferTimeoutMs: 720 * 3_600_000,
@@ -72,7 +72,7 @@ describe('nsqd on the data path of an embedded broker', () => {
     await embed(folder, GIVEN)
     const topics = [{ match: 'orders', order_by: 'json:/customer', max_attempts: 3 }]
     assert.deepEqual(await warningsOf(folder, { maxMsgSize: GIVEN.maxMsgSize, topics }), [
-      'ack_after = "fsync" (now "write")',
+      'ack_after = "write" (now "fsync")',
       'msg_timeout = "1.5s" (now "1m0s")',
       'max_req_timeout = "168h0m0s" (now "1h0m0s")',
       'max_defer_timeout = "720h0m0s" (now "1h0m0s")',

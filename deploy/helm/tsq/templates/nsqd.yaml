@@ -72,8 +72,6 @@ spec:
             - nsqd
             - --config=/etc/tsq/config/nsqd.toml
             - --data-path=/data
-            # Without replication, --ack-after=fsync, unless config or extraArgs says otherwise.
-            - --sync-by-default
             - --node-id=$(POD_INDEX)
             - --broadcast-address=$(POD_NAME).{{ $domain }}
             - --gossip-address=[$(POD_IP)]:7946

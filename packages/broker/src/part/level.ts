@@ -74,9 +74,10 @@ export class PartLevel {
     if (this.#isInMemory || this.#options.isRebuilt === true) return
     const { name, settings, isReplicated } = this.#part
     const { durability } = settings.forTopic()
-    if (durability !== 'unset')
-      this.ackAfter = durability === 'written' || isReplicated ? 'write' : 'fsync'
-    else if (!isReplicated && (this.hasEvents || settings.hasJobsOrEvents)) this.ackAfter = 'fsync'
+    // A replicated log needs no sync of its own, because NATS syncs its copies.
+    if (isReplicated || durability === 'written') this.ackAfter = 'write'
+    else if (durability !== 'unset' || this.hasEvents || settings.hasJobsOrEvents)
+      this.ackAfter = 'fsync'
     else this.ackAfter = this.#options.ackAfter
     const needsReplica = this.#canReplicate
       ? wantsReplica(settings, this)

@@ -50,7 +50,7 @@ export interface BrokerOptions {
 /** The defaults, for nsqd as for a program that embeds a broker. */
 export const BROKER_DEFAULTS = {
   newTopicChannels: [],
-  ackAfter: 'write',
+  ackAfter: 'fsync',
   blockingSync: false,
   maxBytesPerFile: 100 * MIB,
   diskReserve: -1,

@@ -54,7 +54,8 @@ export class ManualBroker extends Broker {
     }
     files.clock = clock
     super(
-      { ...BROKER_DEFAULTS, dataPath: DATA_PATH, nodeId: 7, ...options },
+      // Unsynced, so that a publish is confirmed by the turn that the test runs.
+      { ...BROKER_DEFAULTS, ackAfter: 'write', dataPath: DATA_PATH, nodeId: 7, ...options },
       {
         files,
         clock,

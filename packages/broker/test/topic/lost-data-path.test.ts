@@ -11,7 +11,7 @@ import { DATA_PATH, freshFiles } from '../support/manual-broker.ts'
 function firstIdOn(files: ReturnType<typeof freshFiles>, topic: string, share: number): string {
   const clock = (files.clock = new ManualClock())
   const broker = new Broker(
-    { ...BROKER_DEFAULTS, dataPath: DATA_PATH, nodeId: 7 },
+    { ...BROKER_DEFAULTS, ackAfter: 'write', dataPath: DATA_PATH, nodeId: 7 },
     { files, clock, random: () => share, logger: SILENT_LOGGER, avoidsEarlierIds: true },
   )
   return broker.topic(topic as TopicName).own.intake.idOf(1)

@@ -253,7 +253,7 @@ export class InMemoryBroker extends EmbeddedBroker {
 export async function openDurable(given: Partial<NsqdOptions>): Promise<EmbeddedBroker> {
   const { dataPath = '' } = given
   if (dataPath === '') throw new StartupError('a broker needs a dataPath, or inMemory: true')
-  const options = withDefaults(nsqdOptions, { ...given, syncsByDefault: true }, nsqdRules)
+  const options = withDefaults(nsqdOptions, given, nsqdRules)
   warnOfServerOptions(given)
   const logger = problemLogger()
   const configured = await readConfigured(options, logger)
@@ -276,7 +276,9 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
 }
 
 export async function openInMemory(given: Partial<NsqdOptions>): Promise<InMemoryBroker> {
-  const options = withDefaults(nsqdOptions, given, nsqdRules)
+  // Files in memory have nothing to sync.
+  const ackAfter = given.ackAfter ?? 'write'
+  const options = withDefaults(nsqdOptions, { ...given, ackAfter }, nsqdRules)
   warnOfServerOptions(given)
   const logger = problemLogger()
   return new InMemoryBroker(options, logger, await readConfigured(options, logger)).start()

@@ -2,7 +2,7 @@ import { boolean, integer } from '@tsq/daemon'
 
 const GROUP = 'Without effect'
 
-/** Flags of NSQ's nsqd that do nothing here. They are accepted so that existing command lines and files keep working. */
+/** Flags of NSQ's nsqd, and of earlier releases, that do nothing here. They are accepted so that existing command lines and files keep working. */
 export const ignoredOptions = {
   workerId: boolean({
     flag: 'worker-id',
@@ -24,5 +24,12 @@ export const ignoredOptions = {
     group: GROUP,
     deprecated: 'tsq does not scan queues',
     doc: 'has no effect',
+  }),
+  // Not deprecated, because the units and manifests of release 0.9.0 set it, and would each log a warning.
+  syncsByDefault: boolean({
+    flag: 'sync-by-default',
+    default: false,
+    group: GROUP,
+    doc: 'has no effect, because fsync is the default of --ack-after',
   }),
 }

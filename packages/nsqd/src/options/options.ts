@@ -112,16 +112,8 @@ export const nsqdOptions = defineOptions({
     flag: 'ack-after',
     choices: ['memory', 'write', 'fsync'],
     default: BROKER_DEFAULTS.ackAfter,
-    defaultFrom: ({ syncsByDefault, replicateTo }) =>
-      syncsByDefault === true && replicateTo === '' ? 'fsync' : BROKER_DEFAULTS.ackAfter,
     group: STORAGE,
-    doc: 'when to acknowledge a publish to a topic that has no durability of its own and no jobs or events: once it is in memory, written to the operating system, or synced to disk',
-  }),
-  syncsByDefault: boolean({
-    flag: 'sync-by-default',
-    default: false,
-    group: STORAGE,
-    doc: 'make fsync the default of --ack-after, unless --replicate-to is set. For start scripts that leave the choice to a configuration file; tsq up, the image and the systemd unit set it',
+    doc: 'when to acknowledge a publish to a topic that is not replicated, and has no durability of its own and no jobs or events: once it is in memory, written to the operating system, or synced to disk. write is faster for a publisher that awaits each message, but a power cut can then lose acknowledged messages, as with NSQ',
   }),
   blockingSync: boolean({
     flag: 'blocking-sync',

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import type { TopicName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
+import type { NsqdOptions } from '../../src/options/options.ts'
 import { SimulatedApi } from '../support/simulated-api.ts'
 import { TOPIC } from './simulation/clients.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'
@@ -19,7 +20,7 @@ const range = (count: number) => Array.from({ length: count }, (_, i) => i + 1)
 const sorted = (deliveries: Delivery[]) => idsOf(deliveries).toSorted((a, b) => a - b)
 const levelOn = ({ broker }: SimulatedNode) => broker.find(TOPIC)?.own.level.kept
 
-async function threeNodes(flags = OTHERS) {
+async function threeNodes(flags: Partial<NsqdOptions> = OTHERS) {
   const cluster = new SimulatedCluster(SEED)
   const { timeline } = cluster
   for (let i = 0; i < 3; i++) cluster.add(undefined, undefined, flags)
@@ -52,6 +53,17 @@ async function withBacklog(count: number, padding = '') {
   assert.equal(levelOn(staged.node), 'written')
   return staged
 }
+
+test('with the default level, a local topic syncs and a replicated one leaves that to NATS', async () => {
+  const { node, put, publish } = await threeNodes({ ...OTHERS, ackAfter: 'fsync' })
+  await publish(3)
+  const { level } = node.broker.find(TOPIC)!.own
+  assert.deepEqual([level.kept, level.ackAfter], ['synced', 'fsync'])
+  await put(SETTINGS, { durability: 'replicated' })
+  await put(SETTINGS, { durability: null })
+  await publish(3)
+  assert.deepEqual([level.kept, level.ackAfter], ['replicated', 'write'])
+})
 
 test('raising a topic replicates its backlog and its later messages, on every node', async () => {
   const { cluster, timeline, node, put, publish } = await withBacklog(20)

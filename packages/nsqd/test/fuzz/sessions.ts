@@ -18,6 +18,7 @@ const CLOSED_MS = 2_000
 
 const options = withDefaults(nsqdOptions, {
   ...SMALL_LIMITS,
+  ackAfter: 'write',
   tailBytes: 4 * MIB,
   tailBytesPerTopic: MIB,
   memQueueSize: 100,

@@ -30,6 +30,7 @@ export async function fuzzSockets(
 ): Promise<FuzzResult> {
   const dataPath = await mkdtemp(path.join(tmpdir(), 'tsq-fuzz-'))
   const nsqd = await Nsqd.start({
+    ackAfter: 'write',
     tcpAddress: '127.0.0.1:0',
     httpAddress: '',
     dataPath,

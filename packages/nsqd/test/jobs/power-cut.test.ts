@@ -1,4 +1,4 @@
-// A bare nsqd loses power just after it has confirmed a change to a job or an event.
+// A bare nsqd loses power just after it has confirmed a publish, or a change to a job.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -17,11 +17,12 @@ import { PlainNode } from '../support/plain-node.ts'
 import { SimulatedApi } from '../support/simulated-api.ts'
 
 const OPTIONS = withDefaults(nsqdOptions, { dataPath: '/data', nodeId: 1 }, nsqdRules)
+const UNSYNCED = { ...OPTIONS, ackAfter: 'write' } as const
 const AT = 'topic=t&channel=c'
 
-async function start(files: MemoryFiles = freshFiles()) {
+async function start(options = OPTIONS, files: MemoryFiles = freshFiles()) {
   const timeline = new Timeline()
-  const node = new PlainNode(timeline, new Random(SEED), OPTIONS, files)
+  const node = new PlainNode(timeline, new Random(SEED), options, files)
   await timeline.until(() => node.isListening, 1_000)
   const api = new SimulatedApi(node)
   const call = async (method: string, target: string, body?: string) => {
@@ -50,7 +51,7 @@ async function start(files: MemoryFiles = freshFiles()) {
     receive: async () => (await call('POST', `/receive?${AT}`)).messages[0].token as string,
     cutPower() {
       node.kill()
-      return start(files.afterPowerCut(HARSHEST_CUT))
+      return start(options, files.afterPowerCut(HARSHEST_CUT))
     },
     /** The unfinished messages of a topic: how many are due, and how many wait for their time. */
     pending(name = 't') {
@@ -99,9 +100,25 @@ const PUBLISHES: [string, (node: Node) => Promise<unknown>, (node: Node) => Prom
 ]
 
 for (const [what, prepare, publish] of PUBLISHES) {
-  test(`a power cut keeps ${what}`, async () => {
+  test(`a power cut keeps ${what}, even with --ack-after=write`, async () => {
+    for (const options of [OPTIONS, UNSYNCED]) {
+      const node = await start(options)
+      await prepare(node)
+      await publish(node)
+      assert.deepEqual((await node.cutPower()).pending(), [1, 0])
+    }
+  })
+}
+
+const PLAIN_PUBLISHES: [string, (node: Node) => Promise<unknown>][] = [
+  ['over TCP', (node) => node.publish({})],
+  ['over HTTP', (node) => node.call('POST', '/pub?topic=t', '1')],
+  ['in a batch', (node) => node.call('POST', '/mpub?topic=t', '1')],
+]
+
+for (const [how, publish] of PLAIN_PUBLISHES) {
+  test(`a power cut keeps a message that NSQ's client has published ${how}`, async () => {
     const node = await start()
-    await prepare(node)
     await publish(node)
     assert.deepEqual((await node.cutPower()).pending(), [1, 0])
   })
@@ -114,9 +131,9 @@ test("a power cut keeps a schedule's run", async () => {
   assert.deepEqual((await node.cutPower()).pending(), [1, 0])
 })
 
-test("the control: it takes a plain publish of NSQ's client, and a job of a queue that asks for less", async () => {
+test('the control: it takes a plain publish with --ack-after=write, and a job of a queue that asks for less', async () => {
   for (const settings of [undefined, { durability: 'written' }]) {
-    const node = await start()
+    const node = await start(settings ? OPTIONS : UNSYNCED)
     if (settings)
       await node.call('PUT', `/channel/declare?${AT}&queue=true`, JSON.stringify({ settings }))
     await node.publish({})

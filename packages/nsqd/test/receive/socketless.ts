@@ -12,7 +12,7 @@ import { nsqdOptions, nsqdRules } from '../../src/options/options.ts'
 import { HttpConsumers } from '../../src/receive/consumers.ts'
 import type { ReceiveHost } from '../../src/receive/host.ts'
 
-const OPTIONS = withDefaults(nsqdOptions, {}, nsqdRules)
+const OPTIONS = withDefaults(nsqdOptions, { ackAfter: 'write' }, nsqdRules)
 /** Above the ids of a simulation's sessions. */
 const FIRST_ID = 1_000_000
 

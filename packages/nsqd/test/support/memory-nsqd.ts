@@ -9,7 +9,7 @@ import { type Sessions, sessionsFor } from '../../src/session/sessions.ts'
 import type { Transport } from '../../src/session/transport.ts'
 
 const DATA_PATH = '/data'
-const DEFAULTS = withDefaults(nsqdOptions, {}, nsqdRules)
+const DEFAULTS = withDefaults(nsqdOptions, { ackAfter: 'write' }, nsqdRules)
 const SILENT = createLogger({ level: 'fatal', prefix: '' })
 
 export type MemoryClock = Pick<Clock, 'now' | 'wallMs' | 'after'>

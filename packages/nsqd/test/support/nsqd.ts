@@ -17,7 +17,7 @@ export async function temporaryFolder(t: Pick<TestContext, 'after'>): Promise<st
 
 /**
  * Starts an nsqd in this process, on free ports and on a new data path unless one is given. It is closed after the
- * test.
+ * test. It does not sync unless asked to, so that a change is complete by the end of its turn.
  */
 export async function runNsqd(
   t: Pick<TestContext, 'after'>,
@@ -33,6 +33,7 @@ export async function runNsqd(
       httpAddress: '127.0.0.1:0',
       httpsAddress: '127.0.0.1:0',
       broadcastAddress: '127.0.0.1',
+      ackAfter: 'write',
       ...options,
       dataPath: options.dataPath ?? (await temporaryFolder(t)),
     },

@@ -44,6 +44,7 @@ export class SimulatedMachine {
     this.#cluster = cluster
     const given = {
       nodeId,
+      ackAfter: 'write' as const,
       dataPath: '/data',
       broadcastAddress: host,
       httpAddress: this.httpAddress,

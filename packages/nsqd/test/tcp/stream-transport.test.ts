@@ -17,7 +17,7 @@ const OK = encodeResponse('OK')
 
 /** Sessions over a broker in memory, without a server. */
 function openSessions(t: TestContext): { broker: Broker; sessions: Sessions } {
-  const options = withDefaults(nsqdOptions, { dataPath: '/' }, nsqdRules)
+  const options = withDefaults(nsqdOptions, { dataPath: '/', ackAfter: 'write' }, nsqdRules)
   const clock = new SystemClock()
   const broker = new Broker(
     { ...options, prefersNear: false },

@@ -240,7 +240,6 @@ export class Cluster {
       `--data-path=${dataPath}`,
       `--node-id=${index}`,
       `--run-schedules=${index === 0 ? 'yes' : 'no'}`,
-      '--sync-by-default',
       ...this.#options.nsqdFlags,
       ...(this.#options.ackAfter === undefined ? [] : [`--ack-after=${this.#options.ackAfter}`]),
       ...(this.#options.archive === '' ? [] : [`--new-topic-channel=${ARCHIVE_CHANNEL}`]),

@@ -46,8 +46,7 @@ export const up = defineVerb({
     }
     // The daemons inherit this environment, which could make them join another cluster.
     for (const name of Object.keys(process.env).filter((one) => one.startsWith('TSQ_NSQ'))) {
-      // The image sets this one, and every nsqd gets it as a flag.
-      if (name !== 'TSQ_NSQD_SYNC_BY_DEFAULT') warn(`${name} is not passed to the daemons`)
+      warn(`${name} is not passed to the daemons`)
       delete process.env[name]
     }
     if (process.env['TSQ_CLI_CONNECTION_FILE'])

@@ -85,9 +85,9 @@ const ackAfter = choice({
   flag: 'ack-after',
   choices: ['memory', 'write', 'fsync'],
   default: 'fsync',
-  defaultText: 'fsync, or write with --replicated',
+  defaultText: 'fsync',
   group: CLUSTER,
-  doc: 'when each nsqd acknowledges a publish',
+  doc: 'when each nsqd acknowledges a publish to a topic that is not replicated',
 }) as Option<string | undefined>
 
 export const upOptions = {

@@ -204,7 +204,7 @@ async function read(address: string, path: string): Promise<Fields> {
 async function startSite(t: TestContext) {
   const lookupd = await Nsqlookupd.start(LOCAL)
   t.after(() => lookupd.close())
-  const options = { nsqlookupdTcpAddresses: [lookupd.tcpAddress], syncsByDefault: false }
+  const options = { nsqlookupdTcpAddresses: [lookupd.tcpAddress], ackAfter: 'write' as const }
   const started = [await startNsqd(t, 1, options), await startNsqd(t, 2, options)]
   // The first by address gets the schedules, and the second is stopped.
   const nodes = started.toSorted((a, b) => (a.httpAddress < b.httpAddress ? -1 : 1))

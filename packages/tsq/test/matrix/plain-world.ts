@@ -156,7 +156,7 @@ export class PlainWorld extends World {
     const log: string[] = []
     const nsqlookupdTcpAddresses = this.lookupds.map(({ tcpAddress }) => tcpAddress)
     const nsqd = await Nsqd.start(
-      { ...LOCAL, nsqlookupdTcpAddresses, ...this.#options, ...options },
+      { ...LOCAL, ackAfter: 'write', nsqlookupdTcpAddresses, ...this.#options, ...options },
       createLogger({ destination: { write: (line: string) => void log.push(line) } }),
     )
     const node = { nsqd, address: nsqd.httpAddress, isRunning: true, log }

@@ -9,7 +9,7 @@ import { commands } from '../../src/commands.ts'
 
 export const TSQ = scriptOf('tsq')
 
-/** Runs a verb of `tsq` to its end, inside this process. */
+/** Runs a verb of `tsq` to its end, inside this process. It does not sync unless asked to, so that a change is complete by the end of its turn. */
 export function tsq(...args: readonly string[]): Promise<Outcome> {
   return tsqWith({}, ...args)
 }
@@ -58,6 +58,7 @@ export async function startNsqd(t: TestContext, nodeId = ++started, options = {}
     tcpAddress: '127.0.0.1:0',
     httpAddress: '127.0.0.1:0',
     broadcastAddress: '127.0.0.1',
+    ackAfter: 'write',
     ...options,
   })
   t.after(async () => {

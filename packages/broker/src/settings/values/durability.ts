@@ -10,7 +10,7 @@ export const durability: Setting<(typeof CHOICES)[number] | 'unset'> = {
   name: 'durability',
   default: 'unset',
   allowed: 'written, synced or replicated',
-  doc: 'what nsqd does before it confirms a publish or another change. A topic of jobs or events is synced by default, or replicated if the node replicates; other topics follow --ack-after and --replicated-topics. A topic that is replicated stays so',
+  doc: 'what nsqd does before it confirms a publish or another change. By default a topic is synced, or replicated if the node replicates; --ack-after and --replicated-topics change that default, except for topics of jobs or events. A topic that is replicated stays so',
   read: (raw) =>
     typeof raw === 'string' ? CHOICES.find((one) => one === raw.trim().toLowerCase()) : undefined,
   write: (value) => (value === 'unset' ? null : value),

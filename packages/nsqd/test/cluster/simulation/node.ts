@@ -34,7 +34,7 @@ export const MSG_TIMEOUT_MS = 5_000
 export const LOCAL_TOPIC = 'local'
 const ADOPTION_RESERVE_BYTES = 64 * 1024
 const OPTIONS = {
-  ...withDefaults(nsqdOptions, {}, nsqdRules),
+  ...withDefaults(nsqdOptions, { ackAfter: 'write' }, nsqdRules),
   dataPath: '/data',
   // Nothing dials it. Sessions read it to tell clients that this node is part of a cluster.
   replicateTo: 'nats://simulated',

@@ -92,7 +92,7 @@ describe('a check of a data path', () => {
     const content = fs.readFileSync(second)
     const clock = new ManualClock(Date.now())
     const broker = new Broker(
-      { ...BROKER_DEFAULTS, dataPath, nodeId: 1, maxBytesPerFile: 8_192 },
+      { ...BROKER_DEFAULTS, ackAfter: 'write', dataPath, nodeId: 1, maxBytesPerFile: 8_192 },
       { files: new NodeFiles(), clock, random: () => 0, logger: SILENT_LOGGER },
     )
     const topic = broker.find('Orders')!

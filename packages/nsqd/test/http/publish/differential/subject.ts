@@ -27,7 +27,7 @@ import { allowAll } from '../../../support/fake-auth-server.ts'
 import { MAX_BODY_SIZE, MAX_MSG_SIZE } from './streams.ts'
 
 const OPTIONS = {
-  ...withDefaults(nsqdOptions, {}, nsqdRules),
+  ...withDefaults(nsqdOptions, { ackAfter: 'write' }, nsqdRules),
   dataPath: '/data',
   maxMsgSize: MAX_MSG_SIZE,
   maxBodySize: MAX_BODY_SIZE,

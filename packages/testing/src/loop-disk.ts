@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
 export type FileSystem = 'ext4' | 'xfs'
@@ -23,6 +23,11 @@ export class LoopDisk implements Disposable {
     this.#mount()
   }
 
+  /** Whether this process may mount loop devices. */
+  static get isAvailable(): boolean {
+    return process.getuid?.() === 0 && existsSync('/dev/loop-control')
+  }
+
   #mount(): void {
     execFileSync('mount', ['-o', 'loop', this.#image, this.path])
   }
@@ -35,6 +40,20 @@ export class LoopDisk implements Disposable {
   /** After a power cut, and once no process uses the disk. */
   restart(): void {
     execFileSync('umount', [this.path])
+    this.#mount()
+  }
+
+  /**
+   * Goes back to what the device has now, without the page cache. This needs no xfsprogs, and no private mount namespace.
+   *
+   * @param endUsers ends the processes that use the disk. They must be stopped or idle already.
+   */
+  async cutPower(endUsers: () => Promise<unknown>): Promise<void> {
+    const left = `${this.#image}.left`
+    execFileSync('cp', ['--sparse=always', this.#image, left])
+    await endUsers()
+    execFileSync('umount', [this.path])
+    renameSync(left, this.#image)
     this.#mount()
   }
 
