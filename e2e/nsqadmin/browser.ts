@@ -31,10 +31,10 @@ export function browserMissing(): string | false {
   return missingTool('Chromium', 'apt-get install chromium, or set CHROMIUM_PATH')
 }
 
-export function launchBrowser(): Promise<Browser> {
+export function launchBrowser(moreFlags: readonly string[] = []): Promise<Browser> {
   const executablePath = chromiumPath()
   assert.ok(executablePath, 'no Chromium found: apt-get install chromium, or set CHROMIUM_PATH')
-  const flags = ['--disable-gpu', '--disable-dev-shm-usage']
+  const flags = ['--disable-gpu', '--disable-dev-shm-usage', ...moreFlags]
   // Chromium's sandbox does not run as root, the usual user in containers.
   if (process.getuid?.() === 0) flags.push('--no-sandbox')
   return chromium.launch({ executablePath, args: flags })

@@ -77,7 +77,7 @@ export class Realtime {
     this.#sessions = new Sessions(this.#adapter, this.#subscriptions, context.secrets, maxClients)
     this.#messages = new RealtimeMessageBuilder(context)
     const refusalFor = (request: IncomingMessage): Refusal | undefined =>
-      this.#knownHosts?.errorFor(request.headers) === undefined
+      this.#knownHosts?.errorFor(request) === undefined
         ? refusalOf(request, cors, context.secrets.size > 0)
         : REFUSALS.host
     this.#server = createServer(

@@ -10,7 +10,12 @@ export type PathParams = Readonly<Record<string, string | undefined>>
 export type RequestHead = Pick<
   IncomingMessage,
   'method' | 'url' | 'headers' | 'socket' | 'complete'
->
+> & {
+  /** The names and values of the headers as they were spelled. Node's parser gives these. */
+  readonly rawHeaders?: readonly string[]
+  /** The request line and the headers as they were sent. The fast path gives this instead. */
+  readonly headText?: string
+}
 
 const NO_BODY = Buffer.alloc(0)
 

@@ -1,3 +1,5 @@
+// interop/hosts tests which requests count as a browser's, with real clients and a real browser.
+
 import assert from 'node:assert/strict'
 import { request } from 'node:http'
 import os from 'node:os'
@@ -40,7 +42,7 @@ for (const fastPath of [undefined, { writesDirectly: false }]) {
     for (const headers of [
       { origin: 'http://news.example' },
       { referer: 'http://news.example/' },
-      { 'user-agent': 'node', 'accept-language': '*' },
+      { 'user-agent': 'node', 'accept-language': 'en' },
       { 'x-forwarded-host': 'localhost', ...BROWSER },
     ])
       assert.equal(await send('news.example', headers), 403, JSON.stringify(headers))

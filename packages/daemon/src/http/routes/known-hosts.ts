@@ -1,13 +1,13 @@
 // Protection against DNS rebinding. A site whose name comes to resolve to 127.0.0.1 is of the same origin as a daemon
 // there, so it passes the check of same-site.ts. Only the Host header shows which name the browser has used.
 
-import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import os from 'node:os'
 
 import { textList } from '../../options/kinds.ts'
 import type { Option } from '../../options/option.ts'
 import { HttpError } from '../http-error.ts'
+import type { RequestHead } from '../request.ts'
 
 const NAME = /^[\w-]+(?:\.[\w-]+)*\.?$/
 
@@ -36,10 +36,10 @@ export class KnownHosts {
     this.#names = new Set(['localhost', os.hostname(), ...names].map(normalName))
   }
 
-  errorFor(headers: IncomingHttpHeaders): HttpError | undefined {
-    const { host } = headers
+  errorFor(request: RequestHead): HttpError | undefined {
+    const { host } = request.headers
     if (host === this.#lastKnown || host === undefined) return undefined
-    if (!mayBeBrowser(headers)) return undefined
+    if (!mayBeBrowser(request)) return undefined
     const name = normalName(host.replace(/:\d*$/, '').replace(/^\[(.*)\]$/, '$1'))
     // Browsers resolve the names below localhost themselves.
     if (isIP(name) !== 0 || this.#names.has(name) || name.endsWith('.localhost')) {
@@ -57,14 +57,32 @@ function normalName(name: string): string {
 
 /**
  * A page can omit `Origin` and `Referer` from a GET, and in some browsers replace `User-Agent`, but it cannot remove
- * `Accept-Language`. Node's fetch sends that too, but with `Sec-Fetch-Mode` alone, which a page cannot do.
+ * `Accept-Language`.
  */
-function mayBeBrowser(headers: IncomingHttpHeaders): boolean {
+function mayBeBrowser(request: RequestHead): boolean {
+  const { headers } = request
   return (
     headers.origin !== undefined ||
     headers.referer !== undefined ||
     headers['sec-fetch-site'] !== undefined ||
     headers['user-agent']?.startsWith('Mozilla/') === true ||
-    (headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined)
+    (headers['accept-language'] !== undefined && !isFetchOfProgram(request))
   )
+}
+
+/**
+ * Node's fetch sends `Accept-Language: *`, and so can a page. But only the browser writes `Host` and `Accept-Encoding`,
+ * and it capitalises them, which Node's fetch does not. Either will do, since a proxy or the program may write the other.
+ * Over HTTPS, Node's fetch also sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`, which a page cannot do.
+ */
+function isFetchOfProgram(request: RequestHead): boolean {
+  const { headers } = request
+  if (headers['sec-fetch-mode'] !== undefined) return true
+  if (headers['accept-language'] !== '*') return false
+  return hasSpelling(request, 'host') || hasSpelling(request, 'accept-encoding')
+}
+
+function hasSpelling({ headText, rawHeaders = [] }: RequestHead, name: string): boolean {
+  if (headText !== undefined) return headText.includes(`\r\n${name}: `)
+  return rawHeaders.some((word, i) => i % 2 === 0 && word === name)
 }

@@ -364,7 +364,7 @@ export class HttpServer implements AsyncDisposable {
 
   #refuses(exchange: Exchange, params?: PathParams): boolean {
     const request = new HttpRequest(exchange.request, params)
-    const unknownHost = this.#knownHosts?.errorFor(request.headers)
+    const unknownHost = this.#knownHosts?.errorFor(exchange.request)
     if (unknownHost !== undefined) {
       const { status, message, detail } = unknownHost
       this.#finish(exchange, errorReply(status, message, { detail }))

@@ -15,6 +15,7 @@ test('reads the target, the headers and both sizes', () => {
     url: '/pub?topic=a',
     path: '/pub',
     headers: { host: 'x', 'content-length': '2' },
+    headText: HEAD.slice(0, -2),
     keepsAlive: true,
     headBytes: HEAD.length,
     bodyBytes: 2,

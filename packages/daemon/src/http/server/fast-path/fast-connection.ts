@@ -117,8 +117,9 @@ export class FastConnection implements Responder, MemoryHolder, BodyReader {
     if (head === undefined) return undefined
     const route = this.#context.routes.get(head.method)?.get(head.path)
     if (route === undefined || head.bodyBytes > maxBodyBytesOf(route)) return undefined
-    const { method, url, headers, bodyBytes } = head
-    this.#request = { method, url, headers, socket: this.#socket, complete: bodyBytes === 0 }
+    const { method, url, headers, headText, bodyBytes } = head
+    const complete = bodyBytes === 0
+    this.#request = { method, url, headers, headText, socket: this.#socket, complete }
     this.#missingBytes = bodyBytes
     this.#keepsAlive = head.keepsAlive
     this.#response = 'pending'

@@ -66,6 +66,8 @@ export interface RecognisedHead {
   readonly path: string
   /** By lower-case name, in the order in which they were sent. */
   readonly headers: Record<string, string>
+  /** The request line and the headers, as they were sent. */
+  readonly headText: string
   readonly keepsAlive: boolean
   readonly headBytes: number
   readonly bodyBytes: number
@@ -93,6 +95,7 @@ export function recognise(bytes: Buffer): RecognisedHead | undefined {
     url: line[2]!,
     path: line[3]!,
     headers,
+    headText: text,
     keepsAlive,
     headBytes,
     bodyBytes: Number(length),
