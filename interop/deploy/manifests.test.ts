@@ -101,6 +101,17 @@ test('the image, the unit, Compose and the chart leave the level to nsqd', withH
   assert.doesNotMatch(renderYaml('tsq'), /ack.after/i)
 })
 
+test('without logins, browsers may use only the names of the Services', withHelm, () => {
+  const open = renderYaml('tsq')
+  assert.match(open, /- --allowed-host=tsq-nsqadmin$/m)
+  assert.match(open, /- --allowed-host=tsq-nsqadmin\.[\w-]+\.svc\.cluster\.local$/m)
+  assert.match(open, /- --allowed-host=tsq-nsqd$/m)
+  const users = '--set=auth.usersSecret=users,auth.nsqadminSecret=ui'
+  assert.match(renderYaml('tsq', users), /--allowed-host=tsq-nsqadmin/)
+  const logins = `${users},nsqadmin.extraArgs={--user=ann:admin:hash}`
+  assert.doesNotMatch(renderYaml('tsq', logins), /--allowed-host/)
+})
+
 test(
   'with users, gossip has a key, which the chart generates unless it is given one',
   withHelm,

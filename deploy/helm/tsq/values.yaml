@@ -87,6 +87,7 @@ nsqadmin:
     requests: { cpu: 50m, memory: 128Mi }
   nodeSelector: {}
   tolerations: []
+  # Without logins, browsers may use only localhost, IP addresses and the Service's names. Add --allowed-host=<name> for an Ingress.
   extraArgs: []
   secrets: []
 

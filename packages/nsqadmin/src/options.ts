@@ -35,9 +35,9 @@ export const nsqadminOptions = defineOptions({
     flag: 'http-address',
     restricts: isSpecificAddress,
     default: EVERY_ADDRESS,
-    defaultFrom: (values) => (lendsSecret(values) ? '127.0.0.1:4171' : EVERY_ADDRESS),
+    defaultFrom: (values) => (lendsCredential(values) ? '127.0.0.1:4171' : EVERY_ADDRESS),
     group: LISTENING,
-    doc: 'address for the web UI and its API: host:port, or the path of a Unix socket. With a secret for nsqd and no --user, the default is 127.0.0.1:4171',
+    doc: 'address for the web UI and its API: host:port, or the path of a Unix socket. With a secret or a client certificate of its own and no --user, the default is 127.0.0.1:4171',
   }),
   allowedHosts: allowedHostsOption(LISTENING),
   basePath: text({
@@ -278,9 +278,13 @@ export const nsqadminRules: OptionRules<typeof nsqadminOptions> = (options) => {
   return problems
 }
 
-/** Whether a visitor acts with nsqadmin's secret without logging in. Anyone can send the header that `--admin-user` relies on. */
-function lendsSecret({ nsqdSecretFile, users }: Readonly<Record<string, unknown>>): boolean {
-  return nsqdSecretFile !== '' && !(Array.isArray(users) && users.length > 0)
+/** Whether a visitor acts with one of nsqadmin's credentials without logging in. Anyone can send the header that `--admin-user` relies on. */
+function lendsCredential(values: Readonly<Record<string, unknown>>): boolean {
+  const { nsqdSecretFile, httpClientTlsCert, proxyGraphite, graphiteUrl, users } = values
+  if (Array.isArray(users) && users.length > 0) return false
+  const graphite = proxyGraphite === true ? URL.parse(String(graphiteUrl)) : null
+  const hasGraphiteLogin = graphite !== null && graphite.username + graphite.password !== ''
+  return nsqdSecretFile !== '' || httpClientTlsCert !== '' || hasGraphiteLogin
 }
 
 function pairProblems(prefix: string, cert: string, key: string): string[] {

@@ -8,7 +8,7 @@ import { TempFolder } from '@tsq/testing'
 import { nsqadminOptions } from '../src/options.ts'
 import { prepare } from '../src/startup.ts'
 
-test('with a secret and no logins it listens on loopback, unless it is given an address', () => {
+test('with any credential and no logins it listens on loopback, unless it is given an address', () => {
   using folder = new TempFolder('secret')
   writeFileSync(folder.at('secret'), 'admin:password')
   writeFileSync(
@@ -16,7 +16,13 @@ test('with a secret and no logins it listens on loopback, unless it is given an 
     'lookupd_http_addresses = ["a:4161"]\nnsqd_tcp_addresses = ["a:4150"]\nnsqd_secret_file = "secret"',
   )
   const secret = `--nsqd-secret-file=${folder.at('secret')}`
+  const certificate = ['--http-client-tls-cert=ui.pem', '--http-client-tls-key=ui.key']
   for (const [argv, expected] of [
+    [certificate, '127.0.0.1:4171'],
+    [[...certificate, '--user=ann:admin:hash'], '0.0.0.0:4171'],
+    [['--http-client-tls-root-ca-file=ca.pem'], '0.0.0.0:4171'],
+    [['--proxy-graphite', '--graphite-url=http://ann:pw@graphite'], '127.0.0.1:4171'],
+    [['--proxy-graphite', '--graphite-url=http://graphite'], '0.0.0.0:4171'],
     [[], '0.0.0.0:4171'],
     [[secret], '127.0.0.1:4171'],
     [[`--connection-file=${folder.at('connection.toml')}`], '127.0.0.1:4171'],

@@ -22,6 +22,16 @@
 {{ join "," $servers }}
 {{- end }}
 
+{{/* The names of a component's Service. Listing any name keeps web pages from using a forwarded port under their own (DNS rebinding). */}}
+{{- define "tsq.allowedHosts" -}}
+{{- $root := first . -}}
+{{- $name := include "tsq.name" . -}}
+- --allowed-host={{ $name }}
+- --allowed-host={{ $name }}.{{ $root.Release.Namespace }}
+- --allowed-host={{ $name }}.{{ $root.Release.Namespace }}.svc
+- --allowed-host={{ $name }}.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
+{{- end }}
+
 {{- define "tsq.selector" -}}
 app.kubernetes.io/name: tsq
 app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}

@@ -35,6 +35,10 @@ spec:
             {{- with $login }}
             - {{ printf "--nsqd-secret-file=/etc/tsq/secrets/%s/secret" . | quote }}
             {{- end }}
+            {{- /* Logins protect it under any name. A configuration file may have logins, and flags would replace its names. */}}
+            {{- if not (regexMatch `(?m)^--?(user|admin-user|operator-user|config)(=|$)` (.Values.nsqadmin.extraArgs | default list | join "\n")) }}
+            {{- include "tsq.allowedHosts" $nsqadmin | nindent 12 }}
+            {{- end }}
             {{- range .Values.nsqadmin.extraArgs }}
             - {{ quote . }}
             {{- end }}
@@ -42,12 +46,8 @@ spec:
             - { name: http, containerPort: 4171 }
           # TCP, because extraArgs may enable HTTPS or a base path.
           readinessProbe:
-            {{- if $login }}
-            # With a secret and no logins of its own, nsqadmin listens on loopback, which the kubelet cannot reach.
+            # With a credential and no logins of its own, nsqadmin listens on loopback, which the kubelet cannot reach.
             exec: { command: [bash, -c, ': </dev/tcp/127.0.0.1/4171'] }
-            {{- else }}
-            tcpSocket: { port: http }
-            {{- end }}
           {{- if $mounted.secrets }}
           volumeMounts:
             {{- include "tsq.secretMounts" $mounted | nindent 12 }}

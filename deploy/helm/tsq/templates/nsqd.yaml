@@ -103,6 +103,10 @@ spec:
             {{- if $gossipSecret }}
             - --gossip-key-file=/etc/tsq/gossip/key
             {{- end }}
+            {{- /* Flags would replace the names in the configuration file. */}}
+            {{- if not (or $httpAuth (regexMatch `(?m)^\s*allowed_hosts\b` $config)) }}
+            {{- include "tsq.allowedHosts" $nsqd | nindent 12 }}
+            {{- end }}
             {{- range .Values.nsqd.extraArgs }}
             - {{ quote . }}
             {{- end }}
