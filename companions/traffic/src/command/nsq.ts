@@ -4,12 +4,13 @@ import { Redaction } from '../fields/redaction.ts'
 import { trafficMetrics } from '../measure/prometheus.ts'
 import { Traffic } from '../measure/traffic.ts'
 import { type NsqEvent, UNKNOWN } from '../nsq/event.ts'
+import { MessageMasking } from '../record/message-masking.ts'
 import type { Sniffing } from './main.ts'
 import type { Printer } from './printer.ts'
 import { type Request, showsBodies } from './request.ts'
 import { viewFor } from './views.ts'
 
-/** How much of a body is kept when a filter or `--redact` inspects it. */
+/** How much of a body is kept when a filter or masking inspects it. */
 const SEARCHED_BYTES = 1 << 20
 const UNNAMED =
   'subscriptions made before the capture are shown as ?/?; --nsqd-http-address looks them up'
@@ -17,7 +18,8 @@ const UNNAMED =
 export function nsqSniffing(request: Request, printer: Printer): Sniffing {
   const { values, filter } = request
   const redaction = new Redaction(values.redacted)
-  const view = viewFor(request, printer, redaction)
+  const masking = values.redactsSecrets ? new MessageMasking() : undefined
+  const view = viewFor(request, printer, { redaction, masking })
   const measured = values.metricsAddress === '' ? undefined : new Traffic()
   let hasMatch = false
   let hasUnnamed = false
@@ -48,5 +50,6 @@ function keptBytesOf({ verb, filter, values }: Request): number {
   // A trace looks for the id in the headers, which precede the body.
   if (filter?.needsBody === true || verb === 'trace') return SEARCHED_BYTES
   if (verb === 'summary' || verb === 'top') return 0
-  return values.redacted.length > 0 ? SEARCHED_BYTES : values.maxShownBytes
+  const isMasked = values.redacted.length > 0 || (values.redactsSecrets && values.maxShownBytes > 0)
+  return isMasked ? SEARCHED_BYTES : values.maxShownBytes
 }

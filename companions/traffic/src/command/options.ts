@@ -12,21 +12,22 @@ import { routesProblem } from '../http/route.ts'
 import { addressProblem, captureOptions, HTTP, LIVE } from '../pipeline/options.ts'
 
 const OUTPUT = 'Output'
+const MASKING = 'Masking'
 
 export const httpOptions = defineOptions({
   keepsCredentials: boolean({
     flag: 'keep-credentials',
     default: false,
-    group: HTTP,
-    doc: 'do not mask Authorization, Proxy-Authorization, Cookie and Set-Cookie, nor other secrets unless --redact-secrets is given',
+    group: MASKING,
+    doc: 'do not mask Authorization, Proxy-Authorization, Cookie and Set-Cookie, nor other secrets in requests and messages unless --redact-secrets is given',
   }),
   redactsSecrets: boolean({
     flag: 'redact-secrets',
     default: true,
     defaultFrom: ({ keepsCredentials }) => keepsCredentials !== true,
     defaultText: 'true without --keep-credentials',
-    group: HTTP,
-    doc: 'mask fields, parameters and headers with the usual names of secrets, such as password, access_token and X-Api-Key. With --redact-secrets=false, only Authorization and cookies are masked',
+    group: MASKING,
+    doc: 'mask fields, parameters and headers with the usual names of secrets, such as password, access_token and X-Api-Key. With --redact-secrets=false, only the Authorization and cookies of HTTP are masked',
   }),
   redactedHeaders: textList({
     flag: 'redact-header',

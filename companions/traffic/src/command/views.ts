@@ -1,10 +1,10 @@
 import { currentIo, painterFor } from '@tsq/daemon/command'
 
-import type { Redaction } from '../fields/redaction.ts'
 import { EventLines } from '../show/event-line.ts'
 import { FilteredView, LinesView } from '../show/lines-view.ts'
 import { HtmlView } from '../show/html-view.ts'
 import type { Terminal } from '../show/live-table.ts'
+import type { BodyOptions } from '../show/shown-body.ts'
 import { SummaryView } from '../show/summary/summary-view.ts'
 import { TopView } from '../show/top-view.ts'
 import { MessageId, TraceView } from '../show/trace-view.ts'
@@ -15,11 +15,11 @@ import type { Request } from './request.ts'
 export function viewFor(
   { verb, subject, values }: Request,
   printer: Printer,
-  redaction: Redaction,
+  hiding: Pick<BodyOptions, 'redaction' | 'masking'>,
 ): View {
   if (verb === 'summary' && values.html) return new HtmlView(printer.line)
   if (verb === 'summary') return new SummaryView(printer.line, painterFor(), values.json)
-  const bodies = { maxBytes: values.maxShownBytes, redaction }
+  const bodies = { maxBytes: values.maxShownBytes, ...hiding }
   if (verb === 'trace' && !values.json) {
     return new TraceView(subject, printer.line, new EventLines(painterFor(), bodies))
   }

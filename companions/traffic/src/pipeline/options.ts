@@ -147,7 +147,7 @@ export function ignoreOtherProtocol(
   protocol: Protocol,
   ignore: (names: readonly string[], when: string) => void,
 ): void {
-  const http = ['maxBodyBytes', 'keepsCredentials', 'redactsSecrets', 'redactedHeaders', 'routes']
+  const http = ['maxBodyBytes', 'redactedHeaders', 'routes']
   if (protocol === 'nsq') ignore(http, 'without --protocol=http')
   else ignore(['nsqdHttpAddresses'], 'with --protocol=http')
 }

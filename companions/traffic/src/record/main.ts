@@ -20,6 +20,7 @@ import type { Listener } from '../sniffer.ts'
 import { ExchangeRecorder } from './http/exchange-recorder.ts'
 import { exchangeWriter, formatOf, onlyForHttp } from './http/exchange-writer.ts'
 import { closeMasked, MASKED_AT_END, maskingFor } from './http/file-masking.ts'
+import { MessageMasking } from './message-masking.ts'
 import { whyNoPublishes } from './no-publishes.ts'
 import { HTTP_OUTPUT, recordOptions } from './options.ts'
 import { MAX_BODY_BYTES, Recorder, type SizeLimit } from './recorder.ts'
@@ -60,7 +61,7 @@ export const record = defineVerb({
   notes: [
     "It captures like [tsq sniff](tsq-sniff.md) and records PUB, MPUB, DPUB, their forms with headers, and HTTP publishes, together with nsqd's responses.",
     'With `--protocol=http` it records the [requests and responses of any HTTP/1.x server](../../guides/companions/capturing.md#http-traffic). Authorization, cookies and the [passwords, tokens and keys that it recognises](../traffic.md#masking) are masked, unless `--keep-credentials` is given.',
-    'Recordings contain message bodies, so only their owner can read the files. Under `sudo`, that is the user who ran it. `--redact` masks a field before anything is written. AUTH secrets are never recorded.',
+    'Recordings contain message bodies, so only their owner can read the files. Under `sudo`, that is the user who ran it. [Fields and headers with the names of secrets](../traffic.md#masking) are masked in messages too, unless `--keep-credentials` is given. `--redact` masks a further field before anything is written. AUTH secrets are never recorded.',
     'The file is flushed every second or after 1 MiB. The command ends with an [account of the capture](../../guides/companions/capturing.md). Any loss is also noted in the recording, and `tsq replay` reports it.',
   ],
   run({ options: values, args, ignore, warn }) {
@@ -163,7 +164,8 @@ async function runRecord<F extends AnyFilter>(
 }
 
 function nsqRecording({ values, write, ...options }: Setup<Filter>): Recording {
-  const recorder = new Recorder(write, { ...options, redacted: values.redacted })
+  const masking = values.redactsSecrets ? new MessageMasking() : undefined
+  const recorder = new Recorder(write, { ...options, redacted: values.redacted, masking })
   return {
     listener: recorder.event,
     tick: (at) => recorder.tick(at),
@@ -182,6 +184,7 @@ function nsqRecording({ values, write, ...options }: Setup<Filter>): Recording {
         `${counted(messages, 'message')}, ${size(bytes)}, in ${paths.join(' ')}`,
         refused > 0 && `publishes refused by nsqd: ${whole(refused)}`,
         unanswered > 0 && `publishes whose response was not captured: ${whole(unanswered)}`,
+        ...(masking?.report ?? []),
         ...(messages > 0 ? recorder.redaction.warnings : []),
         messages === 0 && `no messages: ${whyNoPublishes(recorder, pipeline)}`,
       ].filter((line) => line !== false)

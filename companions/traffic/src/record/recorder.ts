@@ -9,6 +9,7 @@ import { redact } from '../show/shown-body.ts'
 import { addressOf } from '../tcp/address.ts'
 import { BlockWriter } from './format/block-writer.ts'
 import type { RecordedConnection } from './format/recorded.ts'
+import type { MessageMasking } from './message-masking.ts'
 import { bodyOf, messagesIn } from './messages.ts'
 import { isOwnHost } from './this-machine.ts'
 
@@ -29,6 +30,8 @@ export interface RecorderOptions {
   readonly filter?: Filter | undefined
   /** Fields of JSON bodies to mask, such as `customer.name`. */
   readonly redacted?: readonly string[]
+  /** Masks the usual names of secrets. */
+  readonly masking?: MessageMasking | undefined
   /** The external addresses of the machine that captures, if it is this one. */
   readonly hosts?: readonly string[] | undefined
   readonly limit?: SizeLimit | undefined
@@ -134,7 +137,7 @@ export class Recorder {
       return
     }
     this.#event = event
-    const masked = this.redaction.isEmpty ? undefined : this.#redact(command, event.body)
+    const masked = this.#masked(command, event)
     if (this.#options.limit !== undefined && !this.#admits(masked?.length ?? event.bytes)) return
     counts.publishes += 1
     counts.unanswered += 1
@@ -180,8 +183,18 @@ export class Recorder {
     return (this.#blocks.pendingBytes + bytes) * 1.001 + RECORD_BYTES <= limit.room()
   }
 
-  #redact(command: CommandName, body: Uint8Array): Buffer {
-    const messages = messagesIn({ command, body: Buffer.from(body) })
+  /** Undefined if nothing is to be masked. */
+  #masked(command: CommandName, event: NsqEvent): Buffer | undefined {
+    const { masking } = this.#options
+    if (masking === undefined && this.redaction.isEmpty) return undefined
+    const { buffer, byteOffset, length } = event.body
+    const body = Buffer.from(buffer, byteOffset, length)
+    const redacted = this.redaction.isEmpty ? body : this.#redact(command, body)
+    return masking?.publish(command, redacted) ?? redacted
+  }
+
+  #redact(command: CommandName, body: Buffer): Buffer {
+    const messages = messagesIn({ command, body })
     if (messages === undefined) return Buffer.from(MASK)
     const masked = messages.map((message) => ({
       ...message,

@@ -35,6 +35,7 @@ import {
   type ExchangeInput,
 } from './http/actions.ts'
 import { formatOf, onlyForHttp } from './http/exchange-writer.ts'
+import { MessageMasking } from './message-masking.ts'
 import { messagesIn } from './messages.ts'
 import { publishLine } from './publish-line.ts'
 import { RecordingFile } from './recording-file.ts'
@@ -175,9 +176,23 @@ async function* chosen<T>(
   }
 }
 
-async function cat(publishes: Publishes): Promise<void> {
-  const printer = new Printer(currentIo().stdout)
+/** The input may be a capture, or a recording that was made with `--keep-credentials`. */
+async function* masked(publishes: Publishes, { options: values, warn }: Input): Publishes {
+  if (!values.redactsSecrets) return yield* publishes
+  const masking = new MessageMasking()
   for await (const run of publishes) {
+    yield run.map((outcome) => {
+      const { publish } = outcome
+      const body = masking.publish(publish.command, publish.body)
+      return body === publish.body ? outcome : { ...outcome, publish: { ...publish, body } }
+    })
+  }
+  for (const line of masking.report) warn(safe(line))
+}
+
+async function cat(publishes: Publishes, _source: Source, input: Input): Promise<void> {
+  const printer = new Printer(currentIo().stdout)
+  for await (const run of masked(publishes, input)) {
     for (const [index, outcome] of run.entries()) {
       printer.line(publishLine(outcome))
       if (index % 256 === 255) await printer.flush()
@@ -255,7 +270,7 @@ async function cut(publishes: Publishes, source: Source, input: Input): Promise<
   let sequence = 0
   const clock = new RecordedClock(AHEAD)
   try {
-    for await (const run of publishes) {
+    for await (const run of masked(publishes, input)) {
       for (const { publish, code } of run) {
         const { at, topic, delayMs, command, body } = publish
         if (Number.isNaN(firstAt)) firstAt = at

@@ -5,12 +5,15 @@ import { parseJson, stringifyJson } from '@tsq/daemon/json'
 
 import type { Redaction } from '../fields/redaction.ts'
 import type { NsqEvent } from '../nsq/event.ts'
+import type { MessageMasking } from '../record/message-masking.ts'
 
 export interface BodyOptions {
   /** How much of a body is shown; 0 for nothing. */
   readonly maxBytes: number
   /** The fields of JSON bodies whose values are hidden. */
   readonly redaction?: Redaction
+  /** Masks the usual names of secrets. */
+  readonly masking?: MessageMasking | undefined
 }
 
 export interface ShownBodies {
@@ -26,20 +29,24 @@ const NONE: ShownBodies = { bodies: [], isHex: false, isCut: false }
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
 export function shownBodies(event: NsqEvent, options: BodyOptions): ShownBodies {
-  const { maxBytes, redaction } = options
+  const { maxBytes, redaction, masking } = options
   if (maxBytes === 0 || event.end === event.start) return NONE
   const isAllThere = event.isWhole && event.end - event.start >= event.bytes
   const isBatch = event.command === 'MPUB'
-  const all = isBatch ? bodiesIn(event.body) : [event.body]
+  const sent = isBatch ? bodiesIn(event.body) : [event.body]
+  const all = masking === undefined ? sent : sent.map((body) => masking.body(Buffer.from(body)))
   if (redaction?.isEmpty === false) {
     // An incomplete body cannot be redacted, so it is not shown.
     const masked = isAllThere ? all.map((body) => redact(body, redaction)) : []
     if (masked.includes(undefined)) return NONE
     return cut(masked as string[], maxBytes, !isAllThere)
   }
-  const isCut = !isAllThere || event.end - event.start > maxBytes
+  const isCut = !isAllThere || all.some((body) => body.length > maxBytes)
   const texts = all.map((body, i) =>
-    textIn(body.subarray(0, maxBytes), isCut && i === all.length - 1),
+    textIn(
+      body.subarray(0, maxBytes),
+      body.length > maxBytes || (!isAllThere && i === all.length - 1),
+    ),
   )
   if (!texts.includes(undefined)) return cut(texts as string[], maxBytes, isCut)
   const hex = all.map((body) => Buffer.from(body.subarray(0, maxBytes)).toString('hex'))

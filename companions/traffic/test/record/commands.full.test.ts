@@ -215,3 +215,34 @@ test('merge combines recordings and applies --filter', async () => {
   assert.match(merged.stderr, /wrote 2 publishes to/)
   assert.equal((await run('recording', 'cat', both)).lines.length, 2)
 })
+
+test('a copy of a recording has no secrets, unless it is told to keep them', async () => {
+  using folder = new TempFolder('record')
+  const { lines } = await run('recording', 'cat', await recorded(folder))
+  const input = folder.at('secret.json')
+  writeFileSync(input, lines.join('\n').replace('name', 'password'))
+  for (const flags of [[], ['--keep-credentials']]) {
+    const output = folder.at(`copy-${flags.length}.tsqrec`)
+    const cut = await run('recording', 'cut', `--output=${output}`, ...flags, input)
+    const cat = await run('recording', 'cat', ...flags, input)
+    const isKept = flags.length > 0
+    assert.equal(readFileSync(output).includes('"ann"'), isKept)
+    assert.equal(cat.lines.join().includes('ann'), isKept)
+    assert.equal(/were masked.*: password/.test(cut.stderr), !isKept)
+  }
+})
+
+test('a secret in a message is neither recorded nor shown, unless it is to be kept', async () => {
+  using folder = new TempFolder('record')
+  const capture = folder.at('secret.pcap')
+  const text = Buffer.from(pcap(sampleCapture())).toString('latin1')
+  writeFileSync(capture, text.replaceAll('"name"', '"pass"'), 'latin1')
+  for (const flags of [[], ['--keep-credentials']]) {
+    const output = folder.at(`secret-${flags.length}.tsqrec`)
+    const made = await run('record', `--output=${output}`, ...flags, capture)
+    const shown = await run('sniff', ...flags, capture)
+    const expected = flags.length > 0 ? '{"pass":"ann"}' : '{"pass":"***"}'
+    assert.ok(readFileSync(output).includes(expected), made.stderr)
+    assert.equal(shown.lines.filter((line) => line.includes(expected)).length, 2)
+  }
+})
