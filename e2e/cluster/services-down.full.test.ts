@@ -7,7 +7,14 @@ import path from 'node:path'
 import { describe, test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { DaemonProcess, findFreePort, scriptOf, TempFolder, until } from '@tsq/testing'
+import {
+  DaemonProcess,
+  findFreePort,
+  gossipKeyFile,
+  scriptOf,
+  TempFolder,
+  until,
+} from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 
 import { Link } from '../feeds/failover/link.ts'
@@ -45,7 +52,12 @@ const OUTAGES: Record<string, (t: TestContext) => Promise<string>> = {
 }
 
 function gossip(down: string): string[] {
-  return [`--gossip-address=${ANY}`, `--gossip-join=${down}`, '--broadcast-address=127.0.0.1']
+  return [
+    `--gossip-address=${ANY}`,
+    `--gossip-join=${down}`,
+    `--gossip-key-file=${gossipKeyFile()}`,
+    '--broadcast-address=127.0.0.1',
+  ]
 }
 
 function nsqd(down: string, dataPath: string, quorumTimeout = '10s'): string[] {

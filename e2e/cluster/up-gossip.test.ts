@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 
-import { scriptOf, until } from '@tsq/testing'
+import { scriptOf, TempFolder, until } from '@tsq/testing'
 
 import { UpCluster } from './up-cluster.ts'
 
@@ -40,4 +41,20 @@ void test('tsq up --gossip runs no nsqlookupd; its web UI and printed commands w
   await until('it has found the node with the topic', () => output.includes('subscribed'))
   await publish('world')
   await until('it shows the message', () => output.includes('world'))
+})
+
+void test('tsq up --gossip gives nodes with logins a key, and keeps its folder out of git', async () => {
+  using folder = new TempFolder('up-gossip')
+  writeFileSync(folder.at('nsqd.cfg'), 'auth_http_addresses = ["127.0.0.1:1"]')
+  await using cluster = await UpCluster.start(() => [
+    '--gossip',
+    '--nsqadmin=false',
+    `--config=${folder.at('nsqd.cfg')}`,
+  ])
+  assert.match(cluster.output, /nsqd-1/)
+  assert.equal(
+    Buffer.from(readFileSync(`${cluster.folder}/gossip.key`, 'utf8'), 'base64').length,
+    32,
+  )
+  assert.match(readFileSync(`${cluster.folder}/.gitignore`, 'utf8'), /^\*$/m)
 })

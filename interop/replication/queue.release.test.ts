@@ -3,7 +3,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { findFreePort, NatsCluster, NsqdProcess, TempFolder, TEST_CERT, until } from '@tsq/testing'
+import {
+  findFreePort,
+  gossipKeyFile,
+  NatsCluster,
+  NsqdProcess,
+  TempFolder,
+  TEST_CERT,
+  until,
+} from '@tsq/testing'
 import { Admin, Producer, Queue } from 'tsq'
 
 import type * as Secured from '../../e2e/jobs/secured.ts'
@@ -31,6 +39,7 @@ test('ids and order hold across the cluster, through the loss of a node', async 
         `--node-id=${id}`,
         '--broadcast-address=127.0.0.1',
         `--replicate-to=${nats.urls.join()}`,
+        `--gossip-key-file=${gossipKeyFile()}`,
         ...(id === 1
           ? [`--gossip-address=${seed}`]
           : ['--gossip-address=127.0.0.1:0', `--gossip-join=${seed}`]),

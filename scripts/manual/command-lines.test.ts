@@ -5,12 +5,11 @@ import { readdirSync } from 'node:fs'
 import path from 'node:path'
 import { mock, test } from 'node:test'
 
-import { gossipRules } from '@tsq/gossip'
 import { resolveOptions } from '@tsq/daemon'
 import { type Command, runCommand, type Service } from '@tsq/daemon/command'
 import { nsqadminOptions, nsqadminRules } from '@tsq/nsqadmin'
 import { nsqdOptions, nsqdRules } from '@tsq/nsqd'
-import { nsqlookupdOptions } from '@tsq/nsqlookupd'
+import { nsqlookupdOptions, nsqlookupdRules } from '@tsq/nsqlookupd'
 import { commands, parseTopology } from 'tsq/manual'
 
 import { codeBlocks, pagesIn, read, repository } from './markdown.ts'
@@ -50,7 +49,7 @@ function serviceProblems(service: Service, argv: readonly string[], config: stri
   const input = { program: service.dropIn ?? 'tsq', argv, env: {}, readFile: () => config }
   const withRules = {
     nsqd: () => resolveOptions(nsqdOptions, { ...input, rules: nsqdRules }),
-    nsqlookupd: () => resolveOptions(nsqlookupdOptions, { ...input, rules: gossipRules }),
+    nsqlookupd: () => resolveOptions(nsqlookupdOptions, { ...input, rules: nsqlookupdRules }),
     nsqadmin: () => resolveOptions(nsqadminOptions, { ...input, rules: nsqadminRules }),
   }[input.program]
   const result =

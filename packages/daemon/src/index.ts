@@ -151,6 +151,7 @@ export {
 } from './files/text-file.ts'
 export { decodeLines, decodeText, isMarkedUtf16, TextError } from './text.ts'
 export { memoryBytes } from './process/memory.ts'
+export { ignoreInGit } from './files/ignore-in-git.ts'
 export { makeFolder } from './files/make-folder.ts'
 export { nsqdSecretOption, readNsqdSecret } from './files/nsqd-secret.ts'
 export { connectionOption, type ConnectionUse } from './connection/option.ts'

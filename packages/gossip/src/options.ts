@@ -37,7 +37,7 @@ export const gossipOptions = {
     restricts: true,
     default: '',
     group: GROUP,
-    doc: 'file of gossip encryption keys, one per line: 16, 24 or 32 bytes in base64. The first encrypts, all decrypt. Reloaded when it changes',
+    doc: 'file of gossip encryption keys, one per line: 16, 24 or 32 bytes in base64. The first encrypts, all decrypt. Reloaded when it changes. Required with logins or verified client certificates',
   }),
   gossipLabel: text({
     flag: 'gossip-label',
@@ -58,9 +58,18 @@ export interface GossipOptions {
   readonly gossipLabel: string
 }
 
-/** Rules across these options; each problem is a sentence. */
-export function gossipRules(options: GossipOptions): string[] {
-  if (options.gossipAddress !== '') return []
+const NEEDS_KEY =
+  'with logins or client certificates, --gossip-address needs --gossip-key-file: without a key, anyone who reaches the gossip port can pose as a node, ' +
+  'and receive the messages and secrets of clients. Create a key with "openssl rand -base64 32", and give it to every node'
+
+/**
+ * Rules across these options; each problem is a sentence.
+ *
+ * @param restrictsAccess whether the daemon admits only some clients. Gossip must then admit only some nodes.
+ */
+export function gossipRules(options: GossipOptions, restrictsAccess: boolean): string[] {
+  if (options.gossipAddress !== '')
+    return restrictsAccess && options.gossipKeyFile === '' ? [NEEDS_KEY] : []
   const given = [
     ['--gossip-join', options.gossipJoin.join()],
     ['--gossip-key-file', options.gossipKeyFile],

@@ -26,8 +26,8 @@ void test('the nodes to join are a list of host:port', () => {
 
 void test('the other flags need an address', () => {
   const off = { gossipAddress: '', gossipJoin: [], gossipKeyFile: '', gossipLabel: '' }
-  assert.deepEqual(gossipRules(off), [])
-  assert.deepEqual(gossipRules({ ...off, gossipJoin: ['a:1'], gossipLabel: 'x' }), [
+  assert.deepEqual(gossipRules(off, true), [])
+  assert.deepEqual(gossipRules({ ...off, gossipJoin: ['a:1'], gossipLabel: 'x' }, false), [
     '--gossip-join needs --gossip-address',
     '--gossip-label needs --gossip-address',
   ])

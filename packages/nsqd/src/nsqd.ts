@@ -150,6 +150,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       const replication = await replicationFor(resolved, tls.nats, identity, logger)
       nsqd = new Nsqd(resolved, logger, lock, tls, users, { replication, gossip, configured })
       nsqd.#hadUnfinishedRestore = hadUnfinishedRestore
+      lock.ignoreInGit()
     } catch (error) {
       await lock.release()
       if (error instanceof ListenError) throw error

@@ -1,5 +1,5 @@
 export { Nsqlookupd } from './nsqlookupd.ts'
 export { main } from './main.ts'
-export { nsqlookupdOptions } from './options.ts'
+export { nsqlookupdOptions, nsqlookupdRules } from './options.ts'
 export type { NsqlookupdOptions } from './options.ts'
 export { registerMetrics } from './stats/metrics.ts'

@@ -1,8 +1,7 @@
-import { gossipRules } from '@tsq/gossip'
 import { runDaemon } from '@tsq/daemon'
 
 import { Nsqlookupd } from './nsqlookupd.ts'
-import { nsqlookupdOptions } from './options.ts'
+import { nsqlookupdOptions, nsqlookupdRules } from './options.ts'
 import { VERSION_TEXT } from './version.ts'
 
 /** Runs nsqlookupd until the process exits. */
@@ -10,7 +9,7 @@ export function main(argv: readonly string[]): Promise<void> {
   return runDaemon({
     program: 'nsqlookupd',
     table: nsqlookupdOptions,
-    rules: gossipRules,
+    rules: nsqlookupdRules,
     versionText: VERSION_TEXT,
     argv,
     start: (values, logger) => Nsqlookupd.start(values, logger),

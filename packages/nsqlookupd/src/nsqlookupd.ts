@@ -1,6 +1,6 @@
 import os from 'node:os'
 
-import { gossipFor, type GossipMember, gossipRules } from '@tsq/gossip'
+import { gossipFor, type GossipMember } from '@tsq/gossip'
 import {
   backgroundTimers,
   clientCertificateGate,
@@ -21,7 +21,7 @@ import {
 
 import { SharedDirectory } from './gossip/shared-directory.ts'
 import { nsqlookupdRoutes } from './http/routes.ts'
-import { type NsqlookupdOptions, nsqlookupdOptions } from './options.ts'
+import { type NsqlookupdOptions, nsqlookupdOptions, nsqlookupdRules } from './options.ts'
 import { type Clock, Registry } from './registry/registry.ts'
 import { Counters } from './stats/counters.ts'
 import { DEFAULT_LIMITS, type SessionLimits } from './tcp/limits.ts'
@@ -73,7 +73,7 @@ export class Nsqlookupd implements AsyncDisposable, Self {
     parts: NsqlookupdParts = {},
   ): Promise<Nsqlookupd> {
     const logger = RecordingLogger.of(output)
-    const options = withDefaults(nsqlookupdOptions, given, gossipRules)
+    const options = withDefaults(nsqlookupdOptions, given, nsqlookupdRules)
     const gossip = await gossipFor(options, logger)
     const lookupd = new Nsqlookupd(options, logger, parts, gossip)
     try {

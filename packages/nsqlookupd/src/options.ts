@@ -1,6 +1,6 @@
 import os from 'node:os'
 
-import { gossipOptions } from '@tsq/gossip'
+import { gossipOptions, gossipRules } from '@tsq/gossip'
 import {
   allowedHostsOption,
   connectionBytesOption,
@@ -95,3 +95,8 @@ export const nsqlookupdOptions = defineOptions({
 })
 
 export type NsqlookupdOptions = OptionsOf<typeof nsqlookupdOptions>
+
+/** Validates combinations of options. Returns one message per problem. */
+export function nsqlookupdRules(options: NsqlookupdOptions): string[] {
+  return gossipRules(options, options.tlsClientAuthPolicy === 'require-verify')
+}

@@ -93,3 +93,8 @@ void test('an nsqd that gossips is listed beside registered ones, and once if it
   assert.deepEqual(hosts, ['n1.test', 'n2.test'])
   assert.equal((await read<Lookup>(lookupd, '/nodes')).producers.length, 2)
 })
+
+void test('with verified client certificates, it does not gossip without a key', async () => {
+  const options = { gossipAddress: '127.0.0.1:0', tlsClientAuthPolicy: 'require-verify' }
+  await assert.rejects(startLookupd(options), /--gossip-address needs --gossip-key-file/)
+})

@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import { type Logger, silentLogger, StartupError, withDefaults } from '@tsq/daemon'
+import { ignoreInGit, type Logger, silentLogger, StartupError, withDefaults } from '@tsq/daemon'
 
 import type { Coordinator } from '../cluster/coordinator.ts'
 import { ElectedWriter } from '../cluster/elected-writer.ts'
@@ -25,6 +25,7 @@ export async function openStore(
   const folder = path.resolve(dataPath, STORE_FOLDER)
   checkNotMigrated(folder)
   await makePrivate(folder, logger)
+  ignoreInGit(folder)
   const cacheBytes = readCacheBytes(options)
   const source = {
     checkDisk: () => checkDisk(folder),

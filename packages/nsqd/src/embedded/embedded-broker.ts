@@ -268,6 +268,7 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
     const files = new NodeFiles(volume)
     const context = { files, volume, clock: new SystemClock(), lock, configured }
     broker = new EmbeddedBroker({ ...options, dataPath: lock.path }, logger, context)
+    lock.ignoreInGit()
   } catch (error) {
     await lock.release()
     throw error

@@ -5,6 +5,7 @@ import {
   chownCommand,
   type DataPathLock,
   giveEntriesTo,
+  ignoreInGit,
   lockDataPath,
   otherOwnerOf,
   type Owner,
@@ -19,6 +20,8 @@ const STICKY = 0o1000
 export interface OwnedDataPath extends DataPathLock {
   /** The user who runs nsqd here, unless that is root or this process's user. */
   readonly owner: Owner | undefined
+  /** Keeps the messages out of git. Call it once the folder `topics` exists. */
+  ignoreInGit(): void
 }
 
 /** Locks a data path for a command that writes to it. @throws {DataPathError} */
@@ -37,11 +40,18 @@ export async function lockForWriting(dataPath: string): Promise<OwnedDataPath> {
       'TsqWarning',
     )
   }
+  let hasOwnGitignore = false
+  const ignore = (): void => {
+    hasOwnGitignore = ignoreInGit(lock.path, OWN_ENTRIES)
+    // The user's files in the data path must stay visible to git.
+    if (!hasOwnGitignore) ignoreInGit(path.join(lock.path, 'topics'))
+  }
   const release = (): Promise<void> => {
     giveEntriesTo(owner, lock.path, OWN_ENTRIES)
+    if (hasOwnGitignore) giveEntriesTo(owner, lock.path, /^\.gitignore$/)
     return lock.release()
   }
-  return { path: lock.path, owner, release, [Symbol.asyncDispose]: release }
+  return { path: lock.path, owner, ignoreInGit: ignore, release, [Symbol.asyncDispose]: release }
 }
 
 /** A volume often belongs to root and is writable by a group. Its files then show who uses it, unless it is shared like /tmp. */

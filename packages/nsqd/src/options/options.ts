@@ -386,6 +386,11 @@ function defaultNodeId(hostname: string): number {
   return crc32(createHash('md5').update(hostname).digest()) % NODE_ID_LIMIT
 }
 
+/** Whether only clients with a login or a verified certificate are admitted. */
+export function restrictsAccess(options: NsqdOptions): boolean {
+  return requiresAuth(options) || options.tlsClientAuthPolicy === 'require-verify'
+}
+
 /** Validates combinations of options. Returns one message per problem. */
 export function nsqdRules(options: NsqdOptions): string[] {
   const problems: string[] = []
@@ -396,7 +401,8 @@ export function nsqdRules(options: NsqdOptions): string[] {
     problems.push('give [[users]] in the configuration file or in --auth-users-file, not both')
   }
   problems.push(...topicsProblems(options.topics, options))
-  problems.push(...statisticsRules(options), ...lookupRules(options), ...gossipRules(options))
+  problems.push(...statisticsRules(options), ...lookupRules(options))
+  problems.push(...gossipRules(options, restrictsAccess(options)))
   problems.push(...replicationRules(options))
   return problems
 }

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 
 import { hashPassword, HttpClient, withDefaults } from '@tsq/daemon'
-import { makeCertificates } from '@tsq/testing'
+import { gossipKeyFile, makeCertificates } from '@tsq/testing'
 
-import { nsqdOptions } from '../../src/index.ts'
+import { nsqdOptions, nsqdRules } from '../../src/index.ts'
 import { call } from '../support/http.ts'
 import { runNsqd } from '../support/nsqd.ts'
 
@@ -24,8 +24,30 @@ test('users imply --http-auth, and an auth server does not', () => {
     assert.equal(withDefaults(nsqdOptions, given).httpAuth, expected, Object.keys(given).join())
 })
 
+function problemsOf(given: object): string {
+  return nsqdRules(withDefaults(nsqdOptions, { gossipAddress: '127.0.0.1:0', ...given })).join()
+}
+
+test('a node that restricts access does not gossip without a key', () => {
+  assert.equal(problemsOf({}), '')
+  for (const given of [
+    { users },
+    { users, httpAuth: false },
+    { usersFile: 'users.toml' },
+    { authHttpAddresses: ['auth:8080'] },
+    { tlsClientAuthPolicy: 'require-verify' },
+  ]) {
+    assert.match(problemsOf(given), /--gossip-address needs --gossip-key-file/)
+    assert.equal(problemsOf({ ...given, gossipKeyFile: 'gossip.key' }), '')
+  }
+})
+
 test('with users, only the probes need no secret', async (t) => {
-  const { httpAddress } = await runNsqd(t, { users, gossipAddress: '127.0.0.1:0' })
+  const { httpAddress } = await runNsqd(t, {
+    users,
+    gossipAddress: '127.0.0.1:0',
+    gossipKeyFile: gossipKeyFile(),
+  })
   for (const target of ['/ping', '/live', '/ready', '/delivering'])
     assert.equal((await call(httpAddress, 'GET', target)).status, 200, target)
   for (const target of ['/info', '/stats', '/metrics', '/nodes', '/lookup?topic=t'])

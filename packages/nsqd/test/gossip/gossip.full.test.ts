@@ -5,7 +5,7 @@ import path from 'node:path'
 import { suite, test, type TestContext } from 'node:test'
 
 import type { GossipView } from '@tsq/gossip'
-import { Client, findFreePort, until } from '@tsq/testing'
+import { Client, findFreePort, gossipKeyFile, until } from '@tsq/testing'
 
 import type { Nsqd, NsqdOptions } from '../../src/index.ts'
 import { FakeAuthServer } from '../support/fake-auth-server.ts'
@@ -202,6 +202,7 @@ void suite('an nsqd that gossips', () => {
     const a = await join(t, [], {
       httpAuth: true,
       httpAuthLookups: false,
+      gossipKeyFile: gossipKeyFile(),
       authHttpAddresses: [auth.address],
     })
     for (const target of ['/topics', '/nodes', '/channels?topic=x']) {

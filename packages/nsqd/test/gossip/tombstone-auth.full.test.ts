@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
 import { HttpServer, silentLogger } from '@tsq/daemon'
-import { findFreePort, until } from '@tsq/testing'
+import { findFreePort, gossipKeyFile, until } from '@tsq/testing'
 
 import type { Nsqd } from '../../src/index.ts'
 import { routesOf } from '../../src/listeners.ts'
@@ -23,6 +23,7 @@ async function replicatedNode(
     authHttpAddresses: [auth.address],
     broadcastHttpPort: Number(address.split(':')[1]),
     gossipAddress: '127.0.0.1:0',
+    gossipKeyFile: gossipKeyFile(),
     gossipJoin: others.map(({ gossip }) => gossip!.address),
   })
   Object.assign(nsqd, { replication: {} })

@@ -67,6 +67,15 @@ export async function createSecrets(
   folder.createOnce(configs.USERS_FILE, () => tables.join('\n'))
 }
 
+/** A fleet that was taken over may gossip without a key, which nsqd refuses once it has logins. */
+function checkGossipKey(folder: ClusterFolder, { fleet, isOpen }: Plan): void {
+  if (fleet?.options['gossip_key_file'] !== '') return
+  if (isOpen === true && fleet.whileOpen['auth_users_file'] === undefined) return
+  throw new Error(
+    `with logins, the nodes need a key for gossip. Remove gossip_key_file from ${folder.at('cluster.json')}, repeat this command, and install with --force, because nodes with and without the key do not see each other`,
+  )
+}
+
 interface Changes {
   readonly renews?: boolean
   /** A new package for the machines. */
@@ -83,6 +92,7 @@ export async function generate(
   const missing = ['ca.key', 'admin/secret', ...SHARED].filter((name) => !folder.has(name))
   if (missing.length > 0)
     throw new Error(`${folder.path} lacks ${missing.join(', ')}; restore from a copy of the folder`)
+  checkGossipKey(folder, plan)
   loadUsers({ users: [], usersFile: folder.at(configs.USERS_FILE) }, '')
   const extra = readExtra(folder, plan)
   const relay = readRelayOptions(folder)

@@ -135,11 +135,6 @@ export const init = defineVerb({
       folder.writePlan(plan)
     }
     await generate(folder, plan, warn, { tarball })
-    if (options.requiresLogins && plan.fleet?.options['gossip_key_file'] === '') {
-      warn(
-        'the nodes still gossip without a key. To give them one, remove gossip_key_file from cluster.json, repeat this command, and install with --force',
-      )
-    }
     if (diskBytes < ADVISED_DISK_BYTES)
       warn('a disk below 10GB leaves NATS little room for a backlog')
     if (former !== VERSION && options.tarball === '')

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import path from 'node:path'
 
 import {
@@ -7,7 +8,9 @@ import {
   lockDataPath,
   otherOwnerOf,
   type Owner,
+  ignoreInGit,
   makeFolder,
+  putFile,
   StartupError,
 } from '@tsq/daemon'
 
@@ -42,7 +45,8 @@ const OPENING_MS = 15_000
 
 const STATE_FILE = 'tsq-up.json'
 /** What a cluster leaves in its data folder. */
-const OWN_ENTRIES = /^(?:nsqd-\d+|nats-\d+|feeds|\.tsq-lock-file)$/
+const OWN_ENTRIES =
+  /^(?:nsqd-\d+|nats-\d+|feeds|gossip\.key|tsq-up\.json|\.gitignore|\.tsq-lock.*)$/
 const BINARIES = path.join(packageFolder, 'bin')
 /** The channel of the archive. Every nsqd creates it with each new topic, so that the archive misses no message. */
 const ARCHIVE_CHANNEL = 'archive'
@@ -62,6 +66,8 @@ const ARCHIVE_FLAGS = [
 interface ClusterOptions extends UpOptions {
   /** Further flags for every nsqd. */
   readonly nsqdFlags: readonly string[]
+  /** Whether to generate a key for gossip. */
+  readonly needsGossipKey: boolean
 }
 
 /** What `tsq status` and `tsq down` need to know about a cluster. */
@@ -120,7 +126,9 @@ export class Cluster {
     if (options.replicated) await checkNatsProgram()
     const dataFolder = path.resolve(options.data)
     makeFolder(dataFolder)
-    if (options.archive !== '') makeFolder(options.archive)
+    ignoreInGit(dataFolder, OWN_ENTRIES)
+    if (options.archive !== '' && makeFolder(options.archive) !== undefined)
+      ignoreInGit(options.archive)
     const cluster = new Cluster(options, dataFolder, await lockDataPath(dataFolder), events)
     until.stop.addEventListener('abort', () => void cluster.close(), { once: true })
     until.kill.addEventListener('abort', () => cluster.#kill(), { once: true })
@@ -181,6 +189,9 @@ export class Cluster {
     stop.throwIfAborted()
     if (replicated) await this.#makeNatsServers()
     if (gossip) this.#gossip = await this.#gossipAddresses()
+    // All nodes start together, so each run can have a new key.
+    if (this.#options.needsGossipKey)
+      putFile(this.#gossipKeyFile, `${randomBytes(32).toString('base64')}\n`)
     for (let i = 0; i < nsqlookupd; i++) {
       const ports = portsOf('nsqlookupd', i, basePort)
       this.#lookupds.push(
@@ -205,6 +216,10 @@ export class Cluster {
     if (isDemo) this.#demoUsers.push(this.#makeDemo())
     await startTogether(this.#demoUsers)
     stop.throwIfAborted()
+  }
+
+  get #gossipKeyFile(): string {
+    return path.join(this.dataFolder, 'gossip.key')
   }
 
   async #gossipAddresses(): Promise<string[]> {
@@ -249,6 +264,7 @@ export class Cluster {
       ...(this.#gossip.length === 0
         ? []
         : [`--gossip-address=${this.#gossip[index]}`, `--gossip-join=${this.#gossip.join(',')}`]),
+      ...(this.#options.needsGossipKey ? [`--gossip-key-file=${this.#gossipKeyFile}`] : []),
       ...replicationFlags(
         this.host,
         this.#natsServers.map(({ ports }) => ports),

@@ -12,7 +12,7 @@ import { printable } from '../common/output.ts'
 import { packageFolder } from '../package-folder.ts'
 import { addressesOf } from './addresses.ts'
 import { Cluster } from './cluster.ts'
-import { readNsqdConfig } from './nsqd-config.ts'
+import { type NsqdConfig, readNsqdConfig } from './nsqd-config.ts'
 import { type UpOptions, upOptions } from './options.ts'
 import { Screen } from './screen.ts'
 import { readState } from './state.ts'
@@ -52,15 +52,15 @@ export const up = defineVerb({
     if (process.env['TSQ_CLI_CONNECTION_FILE'])
       warn('TSQ_CLI_CONNECTION_FILE is set, so commands without an address use that cluster')
     delete process.env['TSQ_CLI_CONNECTION_FILE']
-    const { flags, warnings } = await readNsqdConfig(options)
-    warnings.forEach(warn)
+    const config = await readNsqdConfig(options)
+    config.warnings.forEach(warn)
     // Loaded on demand, since it needs the broker's code.
     const provision =
       options.topology === ''
         ? undefined
         : (await import('./topology.ts')).provisionFrom(options.topology)
     try {
-      await supervise(options, flags, provision)
+      await supervise(options, config, provision)
     } finally {
       if (options.stopWithStdin) process.stdin.destroy()
     }
@@ -69,7 +69,7 @@ export const up = defineVerb({
 
 async function supervise(
   options: UpOptions,
-  nsqdFlags: readonly string[],
+  { flags: nsqdFlags, needsGossipKey }: NsqdConfig,
   provision: Provision | undefined,
 ): Promise<void> {
   const screen = new Screen()
@@ -92,7 +92,7 @@ async function supervise(
   }
   if (options.stopWithStdin) process.stdin.on('end', () => stop.abort()).resume()
   const cluster = await Cluster.start(
-    { ...options, nsqdFlags },
+    { ...options, nsqdFlags, needsGossipKey },
     {
       onLine: (one, line) => {
         if (!ROUTINE.test(line)) screen.line(one, line)

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, statfsSync, statSync, writeFileSync } from 'no
 import path from 'node:path'
 import { promisify } from 'node:util'
 
-import { hostPort, makeFolder, StartupError } from '@tsq/daemon'
+import { hostPort, ignoreInGit, makeFolder, StartupError } from '@tsq/daemon'
 
 import { NATS_FILE, ownArchive } from '../archive/archive.ts'
 import { diskBudget } from '../cluster/plan.ts'
@@ -59,6 +59,7 @@ export function natsArguments(node: NatsNode, { tcp = 0, http = 0 }: Ports): str
   const { name, folder, host, routes } = node
   const listenOn = (port: number): string => JSON.stringify(hostPort(host, port === 0 ? -1 : port))
   makeFolder(folder)
+  ignoreInGit(folder)
   const config = `server_name: ${name}
 listen: ${listenOn(tcp)}
 http: ${listenOn(http)}

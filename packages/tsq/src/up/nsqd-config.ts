@@ -13,6 +13,8 @@ export interface NsqdConfig {
   readonly flags: readonly string[]
   /** About what the file has that does not work as written in this cluster. */
   readonly warnings: readonly string[]
+  /** Whether the nodes gossip, and the file restricts access but names no key. */
+  readonly needsGossipKey: boolean
 }
 
 /**
@@ -22,9 +24,9 @@ export interface NsqdConfig {
  */
 export async function readNsqdConfig(up: UpOptions): Promise<NsqdConfig> {
   const standby = up.replicated ? ['--replicate-standby'] : []
-  if (up.config === '') return { flags: standby, warnings: [] }
+  if (up.config === '') return { flags: standby, warnings: [], needsGossipKey: false }
   // Loaded on demand, since `tsq up` otherwise runs no broker code.
-  const { nsqdOptions } = await import('@tsq/nsqd')
+  const { nsqdOptions, restrictsAccess } = await import('@tsq/nsqd')
   const flag = `--config=${path.resolve(up.config)}`
   const table = {
     ...nsqdOptions,
@@ -52,6 +54,7 @@ export async function readNsqdConfig(up: UpOptions): Promise<NsqdConfig> {
       ...channels.map((name) => `--new-topic-channel=${name}`),
     ],
     warnings,
+    needsGossipKey: up.gossip && file.values.gossipKeyFile === '' && restrictsAccess(file.values),
   }
 }
 

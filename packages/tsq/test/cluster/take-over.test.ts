@@ -199,6 +199,16 @@ test('gossip keeps its port and label, and gains no key that would split it', as
   }
 })
 
+test('nodes with logins need a key for their gossip', () => {
+  const flags = '--gossip-address=0.0.0.0:8000 --auth-http-address=auth:8080'
+  const problemsWith = (gossipKeys: string): string => {
+    const nodes = HOSTS.map((host) => node(host, flags, { gossipKeys }))
+    return propose(EMPTY, nodes, '').problems.join()
+  }
+  assert.match(problemsWith(''), /First give every node the same --gossip-key-file/)
+  assert.equal(problemsWith('key'), '')
+})
+
 test("a host's own channel is a problem only on a replicated topic", () => {
   const nodes = HOSTS.map((host) =>
     node(host, '', topics('a.b', { all: 'go', 'x#ephemeral': 'go', [`own-${host}`]: 'go' })),

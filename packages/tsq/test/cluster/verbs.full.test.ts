@@ -8,7 +8,7 @@ import { after, before, test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 
 import { resolveOptions } from '@tsq/daemon'
-import { commandMissing, type Outcome, TempFolder } from '@tsq/testing'
+import { commandMissing, gossipKeyFile, type Outcome, TempFolder } from '@tsq/testing'
 
 import { relayOptions, relayRules } from '../../src/outbox/options.ts'
 import { startNsqd, tsq, tsqWith } from '../support/tsq.ts'
@@ -260,6 +260,7 @@ test("commands take a connection file's credentials for its own servers only", a
     tlsRequired: 'true',
     httpsAddress: '127.0.0.1:0',
     gossipAddress: '127.0.0.1:0',
+    gossipKeyFile: gossipKeyFile(),
     usersFile: at('users.toml'),
     httpAuth: true,
   })

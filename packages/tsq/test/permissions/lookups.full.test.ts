@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 
-import { makeCertificates, until } from '@tsq/testing'
+import { gossipKeyFile, makeCertificates, until } from '@tsq/testing'
 
 import { Admin, Consumer, ProducerPool } from '../../src/index.ts'
 import { startNsqd } from '../support/tsq.ts'
@@ -18,6 +18,7 @@ for (const usesTls of [false, true]) {
     const nsqd = await startNsqd(t, undefined, {
       users: [{ name: 'ann', password_hash: HASH, authorizations }],
       gossipAddress: '127.0.0.1:0',
+      gossipKeyFile: gossipKeyFile(),
       broadcastAddress: '127.0.0.1',
       ...(usesTls && { tlsCert: cert, tlsKey: key, httpsAddress: '127.0.0.1:0' }),
     })

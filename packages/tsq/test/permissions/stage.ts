@@ -8,7 +8,7 @@ import type { TestContext } from 'node:test'
 
 import { HttpServer } from '@tsq/daemon'
 import type { Nsqd } from '@tsq/nsqd'
-import { until } from '@tsq/testing'
+import { gossipKeyFile, until } from '@tsq/testing'
 
 import { startNsqd } from '../support/tsq.ts'
 
@@ -104,6 +104,7 @@ export class Stage {
       httpAuth: true,
       debugEndpoints: true,
       gossipAddress: '127.0.0.1:0',
+      gossipKeyFile: gossipKeyFile(),
       schedules: [{ ...configured, node: '*' }],
     }
     const stage = new Stage(await startNsqd(t, 1, options))

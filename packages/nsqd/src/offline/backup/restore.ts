@@ -20,7 +20,7 @@ import { STAGING } from './staging.ts'
 
 /** What an empty data path may contain. */
 const HARMLESS =
-  /^(?:\.tsq-lock.*|\.tsq-ballast|\.tsq-warnings.*|\.tsq-clock.*|\.gossip-id|\.restoring|lost\+found)$/
+  /^(?:\.tsq-lock.*|\.tsq-ballast|\.tsq-warnings.*|\.tsq-clock.*|\.gossip-id|\.gitignore|\.restoring|lost\+found)$/
 
 export interface RestoreReport extends BackupReport {
   /** Damage that the original data path had when it was backed up. */
@@ -92,6 +92,7 @@ export async function restoreBackup(
       files.rename(path.join(staging, name), path.join(lock.path, name))
     }
     files.syncFolder(lock.path)
+    lock.ignoreInGit()
     const found = findings.filter(({ severity }) => severity === 'problem')
     return { ...report, problems: [...report.problems, ...found] }
   } catch (error) {

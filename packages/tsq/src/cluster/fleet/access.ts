@@ -86,12 +86,18 @@ export function carryAccess(nodes: readonly SurveyedNode[]): CarriedAccess {
       ? 'NATS gets TLS and logins. Clients keep connecting as they do now.'
       : 'NATS gets TLS and logins. Clients keep connecting without either.',
   ]
-  const cautions = isGossipPlain
-    ? [
-        'the nodes gossip without a key, and go on doing so. Anyone who reaches the gossip port can pose as a node',
-      ]
-    : []
+  const cautions =
+    isGossipPlain && !hasLogins
+      ? [
+          'the nodes gossip without a key, and go on doing so. Anyone who reaches the gossip port can pose as a node',
+        ]
+      : []
   const problems = [
+    ...(isGossipPlain && hasLogins
+      ? [
+          'the nodes have logins, but gossip without a key, so anyone who reaches the gossip port can pose as a node. First give every node the same --gossip-key-file',
+        ]
+      : []),
     ...differences(nodes, {
       'TCP ports': (node) => portOf(node.options.tcpAddress),
       'HTTP ports': (node) => portOf(node.options.httpAddress),
