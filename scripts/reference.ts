@@ -100,8 +100,20 @@ function settingsText(): string {
       '## Over HTTP',
       '`GET /topic/settings?topic=orders` returns the effective settings (`settings`), the overrides of the topic (`own`) and of its ' +
         'channels (`channels`), and the source of the other values (`from`). Add `&channel=billing` for one channel. `PUT` takes a JSON object such as ' +
-        '`{"max_depth": 1000000, "rate": null}`, in which `null` removes an override. It creates a missing topic, and responds like ' +
-        '`GET`. A change is applied whole, or refused with 400 `INVALID_SETTING` and every reason.',
+        '`{"max_depth": 1000000, "rate": null}`, in which `null` removes an override. It responds like `GET`, with `created` ' +
+        'if it has created the topic. A change is applied whole, or refused with 400 `INVALID_SETTING` and every reason.',
+      '## Changes that discard',
+      'A new value of `ttl`, `when_expired`, `max_depth`, `when_full`, `filter`, `retain_for`, `retain_bytes`, `max_dead`, `keep_dead_for`, `keep_finished` or `keep_results` also applies to what is stored, and so does removing one. nsqd [counts](topology.md#what-counts-as-a-loss) what that would discard on all nodes that the change reaches. If it is anything, no node makes the change, unless you accept the loss:',
+      [
+        '| changed by | without consent | to accept the loss |',
+        '| --- | --- | --- |',
+        '| `tsq topic set`, `tsq channel set`, their `unset`, `tsq apply` | A terminal is asked, and a script is refused | `--yes` |',
+        '| The web UI | It asks | **Save and discard** |',
+        '| `Admin` | It fails with `WOULD_DISCARD` | `{ discard: true }` |',
+        '| HTTP | 409 `WOULD_DISCARD` | `discard=true` |',
+        '| A declaration, in any language | That setting is left out with a warning, and the rest is applied | A `version` above any that the channel has had |',
+      ].join('\n'),
+      'What cannot be counted is taken for a loss: messages that cannot be read within 2 s, and a part of a replicated topic that no node answers for. The configuration file is not checked, and neither are the ids that a shorter `dedupe_for` forgets.',
       '## When a channel is full',
       [
         '- With `when_full=refuse`, publishes to the whole topic fail while one channel is at `max_depth`: `E_PUB_FAILED` over TCP, ' +

@@ -20,7 +20,7 @@ export const EVENTS = Array.from({ length: BATCH }, (_, n) => {
 export const BODIES = EVENTS.map(({ body }) => body)
 
 export async function setFilter(nsqd: NsqdProcess, channel: string, type: string): Promise<void> {
-  const url = `http://${nsqd.httpAddress}/topic/settings?topic=${TOPIC}&channel=${channel}`
+  const url = `http://${nsqd.httpAddress}/topic/settings?topic=${TOPIC}&channel=${channel}&discard=true`
   const body = JSON.stringify({ filter: `json:/type in ${type}` })
   const response = await fetch(url, { method: 'PUT', body })
   const text = await response.text()

@@ -40,7 +40,7 @@ export async function writeJoinedNumbers(
   await nsqd.stop()
   const backup = scratch.at('cluster.tsqbackup')
   tsq(release, ['backup', natsFlag(nats), backup])
-  tsq(release, ['restore', natsFlag(nats), '--replace', `--topic=${TOPIC}`, backup])
+  tsq(release, ['restore', natsFlag(nats), '--replace', '--yes', `--topic=${TOPIC}`, backup])
   await restorePositionsIn(nats)
   const file = path.join(folder, 'streams.json')
   await saveStreams(nats, file)

@@ -77,7 +77,7 @@ export const OPERATIONS: Steps = {
     const topic = random.pick([TOPIC, 'jobs', 'mail'])
     const value = `${random.between(10, 59)}m`
     await restart(stage, machine, async () => {
-      await stage.tsq('topic', 'set', topic, `retain_for=${value}`)
+      await stage.tsq('topic', 'set', '--yes', topic, `retain_for=${value}`)
     })
     const hasChange = async (): Promise<boolean> =>
       (await stage.site.request(machine, 'GET', `/topic/settings?topic=${topic}`)).text.includes(

@@ -143,7 +143,8 @@ export type { ChannelView } from './channel/interfaces.ts'
 export { peekChannel, peekTopic } from './peek/peek.ts'
 export { listPages } from './peek/page.ts'
 export type { FieldCounts } from './channel/filter/matcher.ts'
-export { type ChangePreview, previewChange } from './topic/change-preview.ts'
+export { type ChangePreview, previewChange, type SettingsChange } from './topic/change-preview.ts'
+export { type Tightening, tightenedOfChannel, tightenedOfTopic } from './settings/tightening.ts'
 export { countUnmatched, type FilterPreview, previewFilter } from './history/unmatched.ts'
 export {
   coversFilter,
@@ -154,7 +155,7 @@ export {
   uniteFilters,
 } from './settings/values/filter.ts'
 export { samplePointer } from './peek/pointer-sample.ts'
-export { isSameOrLater, locateMessage, type Whereabouts } from './peek/locate.ts'
+export { isSameOrLater, locateMessage, precedesChannel, type Whereabouts } from './peek/locate.ts'
 export type { Peeked, PeekLimits } from './peek/peek.ts'
 export { NewerFormat } from './base/newer-format.ts'
 export { doAll } from './base/steps.ts'

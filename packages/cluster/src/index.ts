@@ -10,6 +10,7 @@ export {
   preambleOf,
 } from './backup/envelope.ts'
 export type { OnProgress, Progress } from './backup/progress.ts'
+export { protectorIn } from './partitions/catalog/protection.ts'
 export { coversAlone, gapsIn, heldThroughout, type Holdings } from './partitions/calls/coverage.ts'
 export type { NoAnswer, RouteCall } from './partitions/calls/route-calls.ts'
 export type { Change } from './partitions/catalog/changes.ts'

@@ -87,7 +87,8 @@ export interface QueueOptions<Input = unknown, Output = Input, Result = unknown>
   readonly rateScope?: 'node' | 'cluster' | null | undefined
   /**
    * An integer that rises with each release of your code, such as the time of its build. An instance
-   * with a lower one, or none, cannot change the options that a higher one has given.
+   * with a lower one, or none, cannot change the options that a higher one has given. An option that would
+   * discard stored jobs, such as a lower `keepDead`, is applied only with a higher one.
    */
   readonly version?: number | undefined
   /** Limits the dead jobs. By default they are kept until they are retried or dropped. */

@@ -193,6 +193,8 @@ export type {
   StrandedCopy,
   SettledDeadLetters,
   TopicSettingsOptions,
+  ChannelSettingsOptions,
+  QueueDiscards,
   TopicSummary,
   TotalResult,
 } from '@tsq/admin/api'

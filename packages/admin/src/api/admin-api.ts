@@ -33,7 +33,7 @@ const METHODS = {
   channelSettings: CHANNEL,
   channelKeys: ON_CHANNEL,
   setTopicSettings: ['topic', 'settings', 'options'],
-  setChannelSettings: ['topic', 'channel', 'settings'],
+  setChannelSettings: ['topic', 'channel', 'settings', 'options'],
   previewFilter: ['topic', 'channel', 'filter'],
   previewSettings: ['topic', 'settings', 'options'],
   findMessage: ON_MESSAGE,

@@ -65,6 +65,7 @@ const RULES = {
   dryRun: BOOLEAN,
   keepUnread: BOOLEAN,
   force: BOOLEAN,
+  discard: BOOLEAN,
   events: BOOLEAN,
   afterRun: BOOLEAN,
   ifId: TEXT,

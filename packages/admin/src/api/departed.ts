@@ -85,7 +85,10 @@ export async function namingDeparted<R extends AdminResult>(
 /** Whether the call is wrong in itself, so that no further node would change its outcome. */
 export function isRefused({ nodes, failed }: AdminResult): boolean {
   if (nodes.length > 0 || failed.length === 0) return false
-  return failed.every(({ code }) => code.startsWith('INVALID_') || code === 'TOPIC_PROTECTED')
+  return failed.every(
+    ({ code }) =>
+      code.startsWith('INVALID_') || ['TOPIC_PROTECTED', 'WOULD_DISCARD'].includes(code),
+  )
 }
 
 /** Whether a call has failed for no other reason than nodes that have left discovery. */

@@ -15,6 +15,7 @@ export type AdminErrorCode =
   | 'SCHEDULE_CONFLICT'
   | 'CHANNEL_EXISTS'
   | 'TOPIC_PROTECTED'
+  | 'WOULD_DISCARD'
   | 'AMBIGUOUS_ID'
   | 'CLOSED'
 

@@ -58,6 +58,8 @@ export type {
   SettleDeadLettersOptions,
   StrandedCopy,
   TopicSettingsOptions,
+  ChannelSettingsOptions,
+  QueueDiscards,
   TopicSummary,
   TotalResult,
 } from './types.ts'
@@ -71,5 +73,8 @@ export { type JobInChannel, type JobStatus, jobStatusOf } from './one-job/status
 export { isTemporary } from './temporary.ts'
 export { type KeyReading, type KeyRules, TopicKeys, valueInBody } from './topic-keys.ts'
 export { TopicNodes } from './topic-nodes.ts'
+export { asksToSkip } from './operations/positions.ts'
+export { STORED_SCHEDULES } from './operations/holdings.ts'
+export { describeQueueDiscards } from './operations/queue-holdings.ts'
 export { describeFilterPreview } from './operations/filters.ts'
 export { renewSchedules } from './operations/renew-schedules.ts'

@@ -11,6 +11,7 @@ import { type CallKind, namingDeparted } from './departed.ts'
 import { AdminError } from './error.ts'
 import type { OnOneNode, PublishId } from './job-types.ts'
 import { incomplete, Operation } from './operation.ts'
+import { throwIfDiscarding } from './operations/refusals.ts'
 import { waitingForRestarts } from './restart-wait.ts'
 import { type Reach, type Transport, TRANSPORT } from './transport.ts'
 import type { AdminOptions, AdminResult } from './types.ts'
@@ -111,6 +112,7 @@ export class Runner {
     if (nodes.length === 0 && failed.every(({ code }) => code === 'TOPIC_PROTECTED')) {
       throw new AdminError('TOPIC_PROTECTED', failed[0]!.message, result)
     }
+    throwIfDiscarding(result)
     throw incomplete(result)
   }
 }

@@ -114,6 +114,19 @@ export interface Discarded {
 export interface DiscardResult extends AdminResult<Discarded>, Discarded {
   /** What a deletion removes apart from messages, such as `settings (ttl)` or `history`. Absent if nothing. */
   readonly alsoDiscarded?: readonly string[]
+  /** Set for the deletion of a queue's topic or channel. */
+  readonly queue?: QueueDiscards
+}
+
+/** What is deleted with a queue, although it is stored outside the queue's topic. */
+export interface QueueDiscards {
+  readonly deadJobs: number
+  /** The records of finished jobs. */
+  readonly records: number
+  /** The names of its declared schedules. With the topic, all named schedules that publish to it. */
+  readonly schedules: readonly string[]
+  /** Set if a node has not answered, so that there may be more. */
+  readonly isIncomplete?: true
 }
 
 /** The start of a node's drain. */
@@ -142,7 +155,12 @@ export interface ChannelSummary {
   readonly paused: boolean
 }
 
-export interface TopicSettingsOptions {
+export interface ChannelSettingsOptions {
+  /** Make the change even if it discards stored messages, dead letters or records. Otherwise such a change fails with `WOULD_DISCARD`. */
+  readonly discard?: boolean | undefined
+}
+
+export interface TopicSettingsOptions extends ChannelSettingsOptions {
   /** Creates those that are missing, with their settings, in the same step. No client then finds a new topic without them. Not with `dryRun`. */
   readonly channels?: Readonly<Record<string, SettingsChange>> | undefined
   /** Only check that every nsqd accepts the values. NSQ's nsqd has no settings, and is in `absent`. */
@@ -197,6 +215,8 @@ export type SettingsChange = Readonly<Record<string, string | number | boolean |
 
 /** The outcome of a change of settings. */
 export interface SettingsResult extends AdminResult<EffectiveSettings> {
+  /** Set if no nsqd had the topic, so that the change has created it. */
+  readonly created?: true
   /**
    * The nsqds that keep the settings for the topic's first message, and get no consumers until then. Absent if the topic is
    * replicated, or the change is not for the whole cluster.
@@ -228,7 +248,7 @@ export interface EffectiveSettings {
 /** A position in a topic's log: `'beginning'`, `'end'`, a duration ago (`'2h'`), a time, a message id, a publish id (`'id:order-17'`) or `'channel:name'`. */
 export type Position = string | Date
 
-export interface CreateChannelOptions extends DryRunOptions {
+export interface CreateChannelOptions extends DryRunOptions, ChannelSettingsOptions {
   /** Where the channel starts. With it, the topic must exist and the channel must not. */
   readonly from?: Position | undefined
   /** A new channel has these from its first moment. An existing one keeps its own. */

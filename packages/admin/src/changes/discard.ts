@@ -13,12 +13,20 @@ export function discarding(
   const { topic, channel } = target
   const { subject, item } = wordsOf(target)
   const emptiesTopic = verb === 'empty' && channel === undefined
-  const run = (dryRun: boolean): Promise<DiscardResult> =>
-    channel === undefined
-      ? admin[`${verb}Topic`](topic, { dryRun })
-      : admin[`${verb}Channel`](topic, channel, { dryRun })
   const readTopic = async (): Promise<TopicSummary | undefined> =>
     (await unlessRefused(admin.stats({ topic })))?.topics[0]
+  /** A queue's ids and stored schedules are in its topic, which goes too unless another channel needs it. */
+  const isWholeQueue = async (): Promise<boolean> => {
+    if (verb !== 'delete' || target.isQueue !== true) return false
+    const stats = await unlessRefused(admin.stats({ topic }))
+    const names = stats?.topics[0]?.channels.map(({ name }) => name) ?? []
+    const isComplete = stats?.ok === true && stats.departed === undefined
+    return isComplete && names.length > 0 && names.every((name) => name === channel)
+  }
+  const run = async (dryRun: boolean): Promise<DiscardResult> =>
+    channel === undefined || (await isWholeQueue())
+      ? admin[`${verb}Topic`](topic, { dryRun })
+      : admin[`${verb}Channel`](topic, channel, { dryRun })
   const nothing = `${subject} has no ${item}s${emptiesTopic ? ' of its own' : ''}`
   return {
     dryRun: () => run(true),

@@ -3,6 +3,7 @@
 import type { Admin } from '../api/admin.ts'
 import { AdminError } from '../api/error.ts'
 import { describeFilterPreview } from '../api/operations/filters.ts'
+import { throwIfDiscarding } from '../api/operations/refusals.ts'
 import type {
   AdminResult,
   EffectiveSettings,
@@ -11,24 +12,13 @@ import type {
   SettingsResult,
   TopicSettingsOptions,
 } from '../api/types.ts'
-import { applied, counted, previewOf, unlessRefused, wordsOf } from './report.ts'
+import { describeDiscard, isLimitSetting } from '../responses/previews.ts'
+import { applied, previewOf, unlessRefused, wordsOf } from './report.ts'
 import type { Change, Preview, Target } from './types.ts'
 
-/** For each limit that nsqd reports: what it discards, and the settings that decide that. */
-export const LIMITS: Readonly<Record<string, readonly [noun: string, ...settings: string[]]>> = {
-  ttl: ['unfinished message', 'ttl', 'when_expired'],
-  max_depth: ['waiting message', 'max_depth', 'when_full'],
-  retain_for: ['retained message', 'retain_for'],
-  retain_bytes: ['retained message', 'retain_bytes'],
-  max_dead: ['dead letter', 'max_dead'],
-  keep_dead_for: ['dead letter', 'keep_dead_for'],
-  keep_finished: ['record', 'keep_finished'],
-}
-const DISCARDING = new Set(Object.values(LIMITS).flatMap(([, ...names]) => names))
-
-/** Whether the change sets a limit, which may discard what is stored. */
+/** Whether the change sets a limit other than the filter, which has its own count. */
 function changesLimit(change: SettingsChange): boolean {
-  return Object.keys(change).some((name) => DISCARDING.has(name))
+  return Object.keys(change).some((name) => name !== 'filter' && isLimitSetting(name))
 }
 
 export function changingSettings(
@@ -66,7 +56,8 @@ export function changingSettings(
       })
       const result = await (channel === undefined
         ? admin.setTopicSettings(topic, change, options)
-        : admin.setChannelSettings(topic, channel, change))
+        : admin.setChannelSettings(topic, channel, change, { discard: options.discard }))
+      throwIfDiscarding(result)
       if (!(before instanceof AdminError) && valuesOf(before) === valuesOf(result)) {
         const summary = `Nothing was changed: ${subject} has these values already.`
         return applied(result, { kind: 'unchanged', summary })
@@ -74,10 +65,14 @@ export function changingSettings(
       // The name may be mistyped.
       const isNew = before instanceof AdminError && before.code === 'TOPIC_NOT_FOUND'
       const creation = isNew ? ', which did not exist and has been created' : ''
-      return applied(result, {
-        kind: 'done',
-        summary: `Saved ${stated} for ${subject}${creation}.`,
-      })
+      const created = isNew && result.nodes.length > 0 && ({ created: true } as const)
+      return applied(
+        { ...result, ...created },
+        {
+          kind: 'done',
+          summary: `Saved ${stated} for ${subject}${creation}.`,
+        },
+      )
     },
   }
 }
@@ -125,14 +120,8 @@ async function previewLimits(
 }
 
 function lossOf(discard: SettingsPreview['discards'][number], target: Target): string {
-  const { channel, setting, count, unchecked } = discard
-  const { item, dead } = wordsOf(target)
-  // A later release may report further limits.
-  const [noun] = LIMITS[setting] ?? ['message']
-  const lost = counted(count, noun.replace('message', item).replace('dead letter', dead))
-  const place = target.channel === undefined && channel ? ` of channel ${channel}` : ''
-  const more = unchecked === 0 ? '' : `, and perhaps some of the ${unchecked} that were not checked`
-  return `${setting} discards ${lost}${place}${more}.`
+  const channel = target.channel === undefined ? discard.channel : undefined
+  return `${discard.setting} ${describeDiscard({ ...discard, channel }, wordsOf(target))}.`
 }
 
 async function previewFilter(

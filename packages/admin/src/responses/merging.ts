@@ -2,7 +2,7 @@
 // nodes that cannot ask each other.
 
 import type { TypeOf } from './fields.ts'
-import type { KEY_BACKLOG } from './messages.ts'
+import type { DISCARDED, KEY_BACKLOG } from './messages.ts'
 import type { RECORDS } from './records.ts'
 import type { StatsSnapshot } from './stats/index.ts'
 
@@ -56,4 +56,17 @@ export function hasGuaranteedBacklog(responses: readonly Pick<StatsSnapshot, 'to
   return pending.some(({ setting_hashes: hashes }) => hashes?.some((one) => ORDER_OR_IDS.test(one)))
 }
 
-export { mergePreviews } from './previews.ts'
+export { causesOf, describeDiscard, isLimitSetting, mergePreviews } from './previews.ts'
+
+type QueueDiscards = TypeOf<typeof DISCARDED>['queue']
+
+/** Adds up what the nodes would delete with a queue. Undefined if it is a queue on none of them. */
+export function mergeQueueDiscards(bodies: readonly { queue?: QueueDiscards }[]): QueueDiscards {
+  const all = bodies.flatMap(({ queue }) => queue ?? [])
+  if (all.length === 0) return undefined
+  return {
+    dead_jobs: all.reduce((sum, one) => sum + one.dead_jobs, 0),
+    records: all.reduce((sum, one) => sum + one.records, 0),
+    schedules: [...new Set(all.flatMap(({ schedules }) => schedules))].toSorted(),
+  }
+}

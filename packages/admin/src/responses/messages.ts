@@ -168,7 +168,18 @@ export const DISCARDED = object(
       'How many unfinished messages the request would discard, counted once per channel.',
     ),
   },
-  scoped,
+  {
+    queue: object(
+      {
+        dead_jobs: integer(),
+        records: integer('The records of `keep_finished`.'),
+        schedules: list(text(), 'The names of the named schedules.'),
+      },
+      {},
+      { description: "For the deletion of a queue's topic or channel: what is deleted with it." },
+    ),
+    ...scoped,
+  },
 )
 
 const MESSAGE_IN_CHANNEL = object(

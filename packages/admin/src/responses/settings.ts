@@ -71,6 +71,7 @@ export const SETTINGS = object(
   {
     declared: list(text(), 'The names in `own` whose values an application has declared.'),
     damaged,
+    created: boolean('True if this node lacked the topic, and the change has created it.'),
     preview,
     discards: list(
       discard,

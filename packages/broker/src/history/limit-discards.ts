@@ -11,6 +11,7 @@ import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import type { FoundFrame } from '../log/reading/found-frame.ts'
 import type { PartState } from '../part/part-state.ts'
 import type { ChannelValues, TopicValues } from '../settings/table.ts'
+import { dropsSooner, expiresSooner, ttlOf } from '../settings/tightening.ts'
 import type { Clock } from '../time/clock.ts'
 import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../window/cells.ts'
 import { existingIn, pendingIn, readEach, skips, STEP, until } from './counting.ts'
@@ -120,28 +121,11 @@ function noCount(): Count {
   return { count: 0, unchecked: 0 }
 }
 
-function ttlOf({ ttl }: ChannelValues): number {
-  return typeof ttl === 'number' ? ttl : Infinity
-}
-
 function hasExpired(values: ChannelValues, frame: FoundFrame, atMs: number, clock: Clock): boolean {
   if (values.ttl === 'off') return false
   const { bytes, start, hasHeaders, dueMs } = frame
   const ttlMs = Math.min(ttlOf(values), hasHeaders ? ownTtlAt(bytes, start) : Infinity)
   return isOver(bytes, start, ttlMs, atMs, dueMs, clock)
-}
-
-/** Any value but `off` also lets a message's own TTL apply. */
-function expiresSooner(before: ChannelValues, after: ChannelValues): boolean {
-  if (after.ttl === 'off') return false
-  const losesDeadLetters = before.whenExpired === 'dead_letter' && after.whenExpired === 'drop'
-  return before.ttl === 'off' || ttlOf(after) < ttlOf(before) || losesDeadLetters
-}
-
-function dropsSooner(before: ChannelValues, { whenFull, maxDepth }: ChannelValues): boolean {
-  if (whenFull === 'refuse') return false
-  const { messages, bytes } = before.maxDepth
-  return before.whenFull === 'refuse' || maxDepth.messages < messages || maxDepth.bytes < bytes
 }
 
 type RetainingPart = PartState & { readonly cleaner: LogCleaner }

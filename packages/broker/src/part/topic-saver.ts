@@ -527,9 +527,11 @@ export class TopicSaver {
     const replays = []
     const filters = []
     const starts = []
+    // A queue must not take the jobs from before its channel for its own.
+    const needsStarts = this.#topic.retention.keepsHistory || this.#topic.settings.isDeclared
     for (const { name, quota, storedUsage, admin, filterHistory } of channels.values()) {
       const { createdAt, restoredStart } = admin.history
-      const sequence = restoredStart || (this.#topic.retention.keepsHistory ? createdAt : 0)
+      const sequence = restoredStart || (needsStarts ? createdAt : 0)
       if (sequence > log.firstSequence && !isEphemeralName(name))
         starts.push({ channel: name, sequence })
       const former = filterHistory?.toStored(name, log.firstSequence)

@@ -71,6 +71,15 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
   return undefined
 }
 
+/** Whether a message was released before the channel was created, so that the channel has never had it. */
+export function precedesChannel(topic: Topic, id: string, name: ChannelName): boolean {
+  return topic.parts.some((part) => {
+    const { createdAt = 0, restoredStart = 0 } = part.channels.get(name)?.admin.history ?? {}
+    const start = createdAt || restoredStart
+    return start > 0 && (checkedSequenceOf(part, id) ?? Infinity) < start
+  })
+}
+
 /**
  * Whether `id` names the message `other` or a later one of the same log. The ids alone cannot tell,
  * because a log gets a new id prefix after a restore or an outage.

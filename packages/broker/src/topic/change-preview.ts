@@ -16,6 +16,7 @@ import { type FilterTrial, previewFilter, tryFilter } from '../history/unmatched
 import { type DeadLimits, recordLimitsOf } from '../settings/dead-limits.ts'
 import type { SettingOverrides } from '../settings/overrides.ts'
 import type { ChannelValues } from '../settings/table.ts'
+import type { Limit, Tightening } from '../settings/tightening.ts'
 import type { TopicSettings } from '../settings/topic-settings.ts'
 import { type Filter, filterOf } from '../settings/values/filter.ts'
 import type { Clock } from '../time/clock.ts'
@@ -29,21 +30,7 @@ export interface SettingsChange {
   readonly channels: ReadonlyMap<ChannelName, SettingOverrides>
 }
 
-type Limit =
-  | 'filter'
-  | 'ttl'
-  | 'max_depth'
-  | 'retain_for'
-  | 'retain_bytes'
-  | 'max_dead'
-  | 'keep_dead_for'
-  | 'keep_finished'
-
-export interface Discard extends Count {
-  /** Absent for history, and for the messages of a topic without channels. */
-  readonly channel?: ChannelName
-  readonly setting: Limit
-}
+export interface Discard extends Tightening, Count {}
 
 export interface ChangePreview {
   readonly discards: Discard[]
@@ -51,14 +38,20 @@ export interface ChangePreview {
   readonly filters: (FilterTrial & { readonly channel: ChannelName })[]
 }
 
-/** Ephemeral channels are left out, since they promise to keep nothing. @throws {SettingsError} */
+/**
+ * Ephemeral channels are left out, since they promise to keep nothing.
+ *
+ * @param triesFilters false leaves `filters` empty.
+ * @throws {SettingsError}
+ */
 export function previewChange(
   topics: Topics,
   topic: Topic,
   change: SettingsChange,
   clock: Clock,
+  triesFilters = true,
 ): Steps<ChangePreview> {
-  return new Previewer(topics, topic, change, clock).run()
+  return new Previewer(topics, topic, change, clock).run(triesFilters)
 }
 
 class Previewer {
@@ -77,7 +70,7 @@ class Previewer {
     this.#counting = { clock, isLate: deadlineOn(clock) }
   }
 
-  *run(): Steps<ChangePreview> {
+  *run(triesFilters: boolean): Steps<ChangePreview> {
     const topic = this.#topic
     const [before, after] = [topic.settings.forTopic(), this.#next.forTopic()]
     for (const part of topic.parts) {
@@ -92,7 +85,7 @@ class Previewer {
     const filters: ChangePreview['filters'] = []
     for (const [channel, values] of this.#change.channels) {
       const filter = filterOf(values['filter'])
-      if (filter.length > 0)
+      if (triesFilters && filter.length > 0)
         filters.push({ channel, ...(yield* tryFilter(topic, filter, this.#counting.isLate)) })
     }
     return { discards: [...this.#discards.values()], filters }

@@ -1,5 +1,4 @@
 import {
-  type Broker,
   coversFilter,
   DECLARED,
   decodeDeclared,
@@ -18,20 +17,21 @@ import {
   FIXED_SETTINGS,
   impliedIn,
   joinedEpochs,
-  type Replication,
 } from '@tsq/cluster'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import { untrackedIdWarning } from '../schedules/headers.ts'
 import type { Schedules } from '../schedules/schedules.ts'
+import { type DeclaredLoss, declaredLosses } from './declared-losses.ts'
 import { DeclaredRecord, INITIAL, withInitial } from './declared-record.ts'
+import type { DiscardHost } from './discarding.ts'
 import { areOfQueue, WHOLE_QUEUE } from './implied.ts'
 import { merge, type Scope, type Values, type Wanted } from './merge.ts'
 import { outsideWarning } from './outside-warning.ts'
 import { renewSchedules } from './renewal.ts'
 import { declareSchedules, type ScheduleOwner, type WantedSchedules } from './schedules.ts'
 import { isForTopic, select } from './scopes.ts'
-import { isVersioned, SCHEDULES, versionOf, withVersion } from './versions.ts'
+import { HIGHEST, isVersioned, SCHEDULES, versionOf, withVersion } from './versions.ts'
 import { widensFilter } from './widening.ts'
 
 /** How often a change is planned again because another node has changed the topic. */
@@ -52,11 +52,6 @@ interface Plan {
   readonly effects?: Readonly<Record<string, Effect>>
 }
 
-interface DeclarationHost {
-  readonly broker: Broker
-  readonly replication?: Replication | undefined
-}
-
 /** Whether an application has declared the topic as a queue. An operator's `track_ids` alone does not show that. */
 export function isDeclaredQueue({ settings }: Topic): boolean {
   if (settings.isDamaged) return true
@@ -68,8 +63,10 @@ export function isDeclaredQueue({ settings }: Topic): boolean {
 export class Declaration {
   isChanged = false
   widensFilter = false
+  /** Whether the application may subscribe to the channel, and so learn what a filter skips. */
+  mayRead = true
   readonly warnings: string[] = []
-  readonly #host: DeclarationHost
+  readonly #host: DiscardHost
   readonly #name: TopicName
   readonly #channel: ChannelName
   readonly #version: number
@@ -87,7 +84,7 @@ export class Declaration {
   #wasRepeat = false
 
   /** @param version of the application; 0 if it gives none. */
-  constructor(host: DeclarationHost, topic: TopicName, channel: ChannelName, version = 0) {
+  constructor(host: DiscardHost, topic: TopicName, channel: ChannelName, version = 0) {
     this.#version = version
     this.#host = host
     this.#name = topic
@@ -289,6 +286,24 @@ export class Declaration {
     }
   }
 
+  /**
+   * The settings to leave out, because they would discard stored data. Old code that restarts
+   * declares them too, so only a version that the channel has not had yet may do that.
+   *
+   * @param highest the channel's highest version before the losses were counted.
+   */
+  #leaveOut(losses: readonly DeclaredLoss[], highest: number): Set<string> {
+    const mayDiscard = (name: string): boolean =>
+      this.#version > highest && this.#version > this.#stored.highestOfOthers(name).version
+    const refused = losses.filter(({ names }) => !names.every(mayDiscard))
+    for (const { stated, effect } of refused) {
+      const text = `${stated} is not applied, because it ${effect}. To accept that, declare a higher version`
+      this.warnings.push(text)
+      this.topic.logger.warn(`channel(${this.#channel}): a declaration's ${text}`)
+    }
+    return new Set(refused.flatMap(({ names }) => names))
+  }
+
   /** Also creates the channel. A dry run only throws what would be refused. */
   async applySettings(given: Wanted, isDryRun = false): Promise<void> {
     const stated = Object.keys(given.settings)
@@ -327,14 +342,27 @@ export class Declaration {
       )
     // A refusal must come before the first write. It would otherwise leave a channel that nobody
     // consumes, or a version that keeps the running code from declaring.
-    const values = { ...planChannel().change, ...planTopic(this.topic).change }
+    const [ofChannel, ofTopic] = [planChannel().change, planTopic(this.topic).change]
+    const values = { ...ofChannel, ...ofTopic }
     if (this.#isReplicated)
       this.#host.replication!.coordinator?.operations.checkSettings(this.#name, values)
     this.widensFilter = widensFilter(this.topic, this.#channel, values)
     if (isDryRun) return
+    const highest = Number(this.#stored.values[HIGHEST] ?? 0)
+    const counting = declaredLosses(this.#host, {
+      topic: this.topic,
+      channel: this.#channel,
+      ofTopic,
+      ofChannel,
+      isShared: this.#isReplicated,
+      mayRead: this.mayRead,
+    })
+    const losses = counting === undefined ? [] : await counting
+    const omitted = this.#leaveOut(losses, highest)
+    if (omitted.size > 0) return this.applySettings(select(given, (name) => !omitted.has(name)))
     // First, so that older code on another node cannot undo the changes below.
-    // The version of a filter follows its change, or a repeated request would not count as newer.
-    if (this.#stored.exists && this.#version > 0)
+    // The version follows a change that discards, or a repeated request would not count as newer.
+    if (this.#stored.exists && this.#version > 0 && losses.length === 0)
       await this.#recordVersion(stated.filter((name) => name !== 'filter'))
     // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
     if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))

@@ -61,7 +61,7 @@ export function embeddedRoutes(
   return [
     { method: 'GET', path: '/info', handle: () => ({ features: FEATURES }) },
     statsRoute({ slicer, startedAt, statsSource, versionText: VERSION_TEXT }),
-    ...adminRoutes({ broker, slicer }).map(strict),
+    ...adminRoutes({ broker, slicer, schedules }).map(strict),
     callsRoute(jobHost, calls),
     watchRoute(jobHost, calls),
     strict(declareRoute({ broker, slicer, schedules })),

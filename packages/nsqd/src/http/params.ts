@@ -3,6 +3,7 @@ import { HttpError, type HttpRequest } from '@tsq/daemon'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 import { whereWarnings } from '@tsq/protocol/values'
 
+import type { ScheduleService } from '../schedules/service.ts'
 import type { HttpHost } from './host.ts'
 import { ENDPOINTS, type Table } from './spec/endpoints.ts'
 import { type Readers, readersOf } from './spec/parameter.ts'
@@ -20,6 +21,7 @@ export function paramsOf<Name extends RouteName>(route: Name): Readers<EndpointA
 /** What the admin routes need. The embedded broker has it too. */
 export type AdminHost = Pick<HttpHost, 'broker' | 'slicer'> &
   Partial<Pick<HttpHost, 'replication' | 'sharedNames'>> & {
+    readonly schedules?: ScheduleService
     readonly lookupds?: Partial<HttpHost['lookupds']>
   }
 

@@ -47,6 +47,8 @@ export const FEATURES = [
   'own_run_time',
   'if_standalone',
   'preview_settings',
+  'discard',
+  'delete_queue',
   'replace_existing',
   'announces_drain',
   'durability',

@@ -150,6 +150,14 @@ export class Schedules {
     throw new ScheduleError('TOO_MANY_SCHEDULES', message)
   }
 
+  /** The names of those that publish to a topic and come from no configuration file, as far as this node knows. */
+  deletableOf(topic: string): string[] {
+    return this.#entries
+      .filter(({ definition, isConfigured }) => definition!.topic === topic && !isConfigured)
+      .map(({ name }) => name)
+      .toSorted()
+  }
+
   /** The current definitions, by name. */
   async definitions(): Promise<Map<string, Definition>> {
     await this.#refresh()

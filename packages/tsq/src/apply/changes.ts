@@ -69,7 +69,7 @@ async function changeTopic(
   changes: readonly ChangeOf<'topic' | 'channel'>[],
   running: TopicSummary | undefined,
 ): Promise<void> {
-  const { admin } = cluster
+  const { admin, mayDiscard: discard } = cluster
   const ofTopic = changes.filter(({ kind }) => kind === 'topic')
   const channels = changes.filter((one) => one.kind === 'channel')
 
@@ -90,7 +90,7 @@ async function changeTopic(
       const request = admin.setTopicSettings(
         topic,
         { ...implied, ...settingsOf(change) },
-        { channels: byName },
+        { channels: byName, discard },
       )
       created = (await cluster.complete(request)).nodes
       return
@@ -101,7 +101,7 @@ async function changeTopic(
     if (values.length === 0) await cluster.complete(admin.createTopic(topic))
     const settings = { ...implied, ...settingsOf({ ...change, values }) }
     if (Object.keys(settings).length > 0)
-      await cluster.complete(admin.setTopicSettings(topic, settings))
+      await cluster.complete(admin.setTopicSettings(topic, settings, { discard }))
   })
   const missing = channels
     .filter(({ action }) => action === 'create')
@@ -113,7 +113,9 @@ async function changeTopic(
       ({ name, value }) => !created?.every((one) => one.channels[channel]?.[name] === value),
     )
   await inTurn(wideningFirst(channels.filter(isPending)), (change) =>
-    cluster.complete(admin.setChannelSettings(topic, change.channel, settingsOf(change))),
+    cluster.complete(
+      admin.setChannelSettings(topic, change.channel, settingsOf(change), { discard }),
+    ),
   )
 }
 
@@ -156,6 +158,7 @@ async function setExemptions(
       change.topic,
       change.channel,
       settingsOf({ ...change, values }),
+      { discard: cluster.mayDiscard },
     ),
   )
 }
@@ -169,7 +172,7 @@ async function createChannels(
   changes: readonly ChangeOf<'channel'>[],
   running: TopicSummary | undefined,
 ): Promise<void> {
-  const { admin } = cluster
+  const { admin, mayDiscard: discard } = cluster
   const group: ChangeOf<'channel'>[] = []
   await inTurn(changes, async (change) => {
     if (await startsByDefault(cluster, change, running)) group.push(change)
@@ -178,7 +181,11 @@ async function createChannels(
   const together = Object.fromEntries(group.slice(1).map((one) => [one.channel, settingsOf(one)]))
   await inTurn(group.slice(0, 1), (change) =>
     cluster.complete(
-      admin.createChannel(change.topic, change.channel, { settings: settingsOf(change), together }),
+      admin.createChannel(change.topic, change.channel, {
+        settings: settingsOf(change),
+        together,
+        discard,
+      }),
     ),
   )
   await inTurn(
@@ -191,7 +198,7 @@ async function createChannels(
         'CHANNEL_EXISTS',
       )
       // This completes a channel that some nodes had already.
-      await cluster.complete(admin.createChannel(topic, channel, { settings }))
+      await cluster.complete(admin.createChannel(topic, channel, { settings, discard }))
     },
   )
 }

@@ -120,6 +120,8 @@ async function refusalsOf(
   const { filter: _, ...settings } = settingsOf(change)
   const { failed } = await cluster.admin.setTopicSettings(change.topic, settings, {
     dryRun: true,
+    // `lossesOf` counts that, for the topic and its channels together.
+    discard: true,
   })
   return failed.map(({ node, message }) => `${node}: ${message}`)
 }

@@ -30,6 +30,8 @@ export class RunningCluster {
   hasLevels = false
   /** False if a node that keeps its own topology has stopped, or cannot save it. The warnings name it. */
   isWhole = true
+  /** Whether the user has accepted that the changes discard stored data. Otherwise nsqd refuses that. */
+  mayDiscard = false
   /** What the checks have found out for the reader of the plan. */
   readonly notes = new Set<string>()
   /** Without a login, a node that answers at all has no permissions to check. */

@@ -67,6 +67,7 @@ export const apply = defineVerb({
         if (!json) for (const line of planLines(plan)) print(printable(line))
         checkUnprotected(plan)
         if (!dryRun && !yes) await approve(plan)
+        cluster.mayDiscard = yes || losses.length > 0
         // Only partitioning may take long. Otherwise a node that hangs must be reported soon.
         using patient = new Admin({ ...options, requestTimeoutMs: maxPauseMs + REQUEST_TIMEOUT_MS })
         if (plan.changes.some((one) => 'partitions' in settingsOf(one))) cluster.admin = patient

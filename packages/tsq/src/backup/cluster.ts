@@ -15,7 +15,7 @@ import {
 import { formatSize } from '@tsq/protocol'
 
 import { counted, printable } from '../common/output.ts'
-import { confirm, isInteractive } from '../common/safety.ts'
+import { confirmLoss } from '../common/safety.ts'
 import { coverageNotes, type CoverageOptions } from './coverage.ts'
 import { openSeekable, readRange, showingProgress, STANDARD_STREAM, writerOf } from './files.ts'
 import { counting, withFileSize } from './file-size.ts'
@@ -82,7 +82,7 @@ export async function restoreToNats(
   const backup = await showingProgress(warn, (show) =>
     verifyClusterBackup(read(0, size), size, show),
   )
-  const ask = isInteractive() && !options.yes ? confirmDiscarding : undefined
+  const ask = options.yes ? undefined : confirmDiscarding
   const report = await connected(options, 'tsq restore', (context) =>
     showingProgress(warn, (onProgress) =>
       restoreCluster(context, backup, read, {
@@ -99,7 +99,8 @@ export async function restoreToNats(
 }
 
 function confirmDiscarding(discarded: readonly string[]): Promise<void> {
-  return confirm(printable(`Discard ${discarded.join(', and ')}?`))
+  const lost = printable(discarded.join(', and '))
+  return confirmLoss(`--replace discards ${lost}`, `Discard ${lost}?`)
 }
 
 /** Returns whether nothing is missing. */

@@ -87,7 +87,7 @@ export const restore = defineVerb({
     replace: boolean({
       flag: 'replace',
       default: false,
-      doc: 'discard the messages that the restored topics have in the cluster now; it counts them, and asks on a terminal',
+      doc: 'discard the messages that the restored topics have in the cluster now; it counts them and asks, and without a terminal needs --yes',
     }),
     yes: safetyOptions.yes,
     connectionFile: connectionOption({ uses: [NATS_USE] }),

@@ -1,6 +1,6 @@
 // `tsq channel create|seek|copy`
 
-import type { ChannelStart, Position } from '@tsq/admin/api'
+import { asksToSkip, type ChannelStart, type Position } from '@tsq/admin/api'
 import { positioning } from '@tsq/admin/changes'
 import { boolean } from '@tsq/daemon'
 import { argument, defineVerb, optional } from '@tsq/daemon/command'
@@ -56,6 +56,7 @@ export const create = defineVerb({
           admin.createChannel(topic, channel, { from, dryRun }),
         ),
       asksOnlyOfLoss: true,
+      skipsOnlyCounted: true,
       lines: (result) => perNode(result, (start) => describe(start, 'skipped')),
     })
   },
@@ -92,6 +93,7 @@ export const seek = defineVerb({
           admin.seek(topic, channel, position, { dryRun, keepUnread }),
         ),
       asksOnlyOfLoss: true,
+      skipsOnlyCounted: keepUnread ?? !asksToSkip(position),
       lines: (result) => perNode(result, (start) => describe(start, 'skipped')),
     })
   },
@@ -118,6 +120,8 @@ export const copy = defineVerb({
           .copyChannel(topic, channel, destination, { dryRun, force })
           .catch(hint('CHANNEL_EXISTS', 'add --force to do that')),
       question: ({ skipped }) => skipped !== 0 && `Discard ${unread(skipped)} of ${destination}`,
+      sideEffect: ({ skipped }) =>
+        skipped !== 0 && `the copy discards ${unread(skipped)} of ${destination}`,
       describe: (start) => describe(start, 'discarded'),
     })
   },

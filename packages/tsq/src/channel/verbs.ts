@@ -20,6 +20,7 @@ import {
   discardLines,
   nodeNames,
   onCluster,
+  queueLosses,
 } from '../common/nodes.ts'
 
 const columns: readonly Column<ChannelSummary & { readonly topic: string }>[] = [
@@ -82,6 +83,7 @@ function discardingVerb(verb: 'delete' | 'empty'): Verb {
       askAndChange(call, {
         change: (admin) => discarding(admin, verb, call.args),
         lines: (result) => discardLines(verb, result),
+        sideEffects: verb === 'delete' ? queueLosses : undefined,
       }),
   })
 }

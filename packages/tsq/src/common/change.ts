@@ -6,7 +6,7 @@ import type { Invocation } from '@tsq/daemon/command'
 
 import { type ClusterCall, type destructiveOptions, onCluster, perNode } from './nodes.ts'
 import { printable } from './output.ts'
-import { confirm, isInteractive } from './safety.ts'
+import { confirmLoss, isInteractive, lossRefusal } from './safety.ts'
 
 interface Steps<C, R extends AdminResult> {
   readonly change: (admin: Admin) => C | Promise<C>
@@ -20,8 +20,15 @@ interface Steps<C, R extends AdminResult> {
 
 interface AskingSteps<R extends AdminResult> extends Steps<RehearsedChange<R>, R> {
   readonly lines: (result: R) => readonly string[]
-  /** Whether to ask only if the change discards something, or a node has not said whether it does. */
+  /**
+   * For a command whose purpose is not to discard. It asks only if it does, or a node has not said
+   * whether it does, and a script is then refused.
+   */
   readonly asksOnlyOfLoss?: boolean
+  /** Set if it can skip nothing on a node that has not answered. A script then goes on without that node. */
+  readonly skipsOnlyCounted?: boolean
+  /** For a command whose purpose is to discard: what else a dry run shows it to discard. A script is refused for that. */
+  readonly sideEffects?: ((dryRun: R) => readonly string[]) | undefined
 }
 
 /** On a terminal, the outcome's sentence follows the lines of the nodes. */
@@ -43,7 +50,7 @@ export async function changeOnCluster<R extends AdminResult>(
   return isOk && succeeds(done!)
 }
 
-/** Like {@link changeOnCluster}, with `--dry-run`. On a terminal it first shows the preview, and asks. */
+/** Like {@link changeOnCluster}, with `--dry-run`. On a terminal it first shows the preview, and asks. See docs/dev/changes.md#scripts. */
 export function askAndChange<R extends AdminResult>(
   call: Invocation<typeof destructiveOptions>,
   steps: AskingSteps<R>,
@@ -63,10 +70,14 @@ export function askAndChange<R extends AdminResult>(
   }
   const confirmed = async (admin: Admin): Promise<Change<R>> => {
     const change = await steps.change(admin)
-    if (!yes && isInteractive()) {
+    if (!yes && (isInteractive() || steps.asksOnlyOfLoss === true)) {
       const preview = await change.preview()
-      const isHarmless = preview.effect !== 'loss' && preview.gaps.length === 0
+      const excusesGaps = steps.skipsOnlyCounted === true && !isInteractive()
+      const isHarmless = preview.effect !== 'loss' && (preview.gaps.length === 0 || excusesGaps)
       if (!isHarmless || steps.asksOnlyOfLoss !== true) await confirmPreview(call, preview)
+    } else if (!yes && steps.sideEffects !== undefined) {
+      const lost = steps.sideEffects(await change.dryRun())
+      if (lost.length > 0) throw lossRefusal(printable(`this also discards ${lost.join(', ')}`))
     }
     const apply = async () => {
       const { result, outcome } = await change.apply()
@@ -84,7 +95,8 @@ export function confirmPreview(
 ): Promise<undefined> {
   for (const text of [...gaps, ...notes]) warn(printable(text))
   const where = nodes.length === 0 ? '' : ` on ${nodes.join(', ')}`
-  return confirm(printable(`${summary} Continue${where}?`))
+  const effect = printable(summary.replace(/\.$/, ''))
+  return confirmLoss(effect, printable(`${summary} Continue${where}?`))
 }
 
 /** The result's own warnings are printed with it. */

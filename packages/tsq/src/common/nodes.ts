@@ -6,7 +6,9 @@ import {
   AdminError,
   type AdminOptions,
   type AdminResult,
+  describeQueueDiscards,
   type DiscardResult,
+  STORED_SCHEDULES,
 } from '@tsq/admin/api'
 import {
   addressList,
@@ -21,7 +23,7 @@ import { argument, CONNECTION, type Invocation, print, UsageError } from '@tsq/d
 import { stringifyJson } from '@tsq/daemon/json'
 
 import { counted, json, printable } from './output.ts'
-import { confirm, isInteractive, safetyOptions } from './safety.ts'
+import { confirm, isInteractive, lossRefusal, safetyOptions } from './safety.ts'
 
 export const HTTP_USE: ConnectionUse = {
   addresses: ['lookupd-http-address', 'nsqd-http-address'],
@@ -120,6 +122,8 @@ export function destroyOnCluster<R extends AdminResult>(
   steps: {
     operation: (admin: Admin, dryRun: boolean) => Promise<R>
     question: (preview: R) => string | false
+    /** Set if the question is about a side effect, for which a script is refused. It says what that is. */
+    sideEffect?: (preview: R) => string | false
     describe: (node: R['nodes'][number]) => string
     /** Lines about all nodes together. */
     summary?: (result: R) => readonly string[]
@@ -136,6 +140,9 @@ export function destroyOnCluster<R extends AdminResult>(
         problemsOf(preview).forEach(call.warn)
         await confirm(printable(`${question} on ${nodeNames(preview)}?`))
       }
+    } else if (!dryRun && !yes && steps.sideEffect !== undefined) {
+      const effect = steps.sideEffect(await steps.operation(admin, true))
+      if (effect) throw lossRefusal(printable(effect))
     }
     return { ...(await steps.operation(admin, dryRun)), dryRun }
   }
@@ -162,6 +169,15 @@ export function discardLines(verb: 'delete' | 'empty', result: DiscardResult): s
   return [
     ...perNode(result, ({ messages }) => `${done}, ${counted(messages, 'message')} discarded`),
     ...(alsoDiscarded === undefined ? [] : [`also discarded: ${alsoDiscarded.join(', ')}`]),
+  ]
+}
+
+/** What deleting a queue discards besides its unfinished jobs. */
+export function queueLosses({ queue, alsoDiscarded = [] }: DiscardResult): string[] {
+  if (queue === undefined) return []
+  return [
+    ...describeQueueDiscards(queue),
+    ...alsoDiscarded.filter((one) => one === STORED_SCHEDULES),
   ]
 }
 

@@ -7,7 +7,11 @@ import { currentIo } from '@tsq/daemon/command'
 
 export const safetyOptions = defineOptions({
   dryRun: boolean({ flag: 'dry-run', default: false, doc: 'report the effect and change nothing' }),
-  yes: boolean({ flag: 'yes', default: false, doc: 'do not ask for confirmation on a terminal' }),
+  yes: boolean({
+    flag: 'yes',
+    default: false,
+    doc: 'do not ask; without a terminal, accept a side effect that discards stored data',
+  }),
 })
 
 /** Whether a user can both see a prompt and answer it. */
@@ -27,4 +31,19 @@ export async function confirm(question: string): Promise<undefined> {
   })
   lines.close()
   if (!/^y(es)?$/i.test(answer.trim())) throw new Error('aborted; nothing was changed')
+}
+
+/**
+ * Asks about a side effect that discards stored data. A script cannot be asked, so it is refused.
+ *
+ * @param effect a sentence without its full stop.
+ * @throws unless the answer is yes.
+ */
+export async function confirmLoss(effect: string, question: string): Promise<undefined> {
+  if (isInteractive()) return confirm(question)
+  throw lossRefusal(effect)
+}
+
+export function lossRefusal(effect: string): Error {
+  return new Error(`${effect}. Nothing was changed; to accept that, add --yes`)
 }

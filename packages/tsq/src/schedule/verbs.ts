@@ -1,6 +1,6 @@
 // `tsq schedule set|list|show|pause|unpause|run|delete`
 
-import type { Schedule, ScheduleDefinition } from '@tsq/admin/api'
+import { type Admin, AdminError, type Schedule, type ScheduleDefinition } from '@tsq/admin/api'
 import { actingOnSchedule, deletingSchedule, savingSchedule } from '@tsq/admin/changes'
 import {
   argument,
@@ -51,7 +51,17 @@ export const set = defineVerb({
     const job = { id, jobName, priority, maxAttempts, retry, maxRunTime }
     const definition = { topic, body, key, ...job, cron, zone, every, missed, maxMissed }
     return changeOnCluster(call, {
-      change: (admin) => savingSchedule(admin, name, definition),
+      change: async (admin: Admin): Promise<ReturnType<typeof savingSchedule>> => {
+        const saving = savingSchedule(admin, name, definition)
+        const isNew = await isMissing(admin, name)
+        const apply = async () => {
+          const done = await saving.apply()
+          if (isNew && done.result.nodes.length > 0)
+            call.warn(`note: schedule ${name} did not exist, and has been created`)
+          return done
+        }
+        return { ...saving, apply }
+      },
       lines: ({ nodes }) =>
         nodes.map(
           (one) =>
@@ -60,6 +70,17 @@ export const set = defineVerb({
     })
   },
 })
+
+/** The change itself reports any other failure. */
+async function isMissing(admin: Admin, name: string): Promise<boolean> {
+  try {
+    await admin.schedule(name)
+    return false
+  } catch (error) {
+    if (error instanceof AdminError) return error.code === 'SCHEDULE_NOT_FOUND'
+    throw error
+  }
+}
 
 const columns: readonly Column<Schedule>[] = [
   { name: 'SCHEDULE', of: ({ name }) => name, isText: true },

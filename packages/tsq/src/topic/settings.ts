@@ -124,7 +124,7 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       ? argument('name=value', parseAssignment)
       : argument(words.join(', '), (name) => [name, null] as const)
   const notes = [
-    'The change applies to every running nsqd; `tsq topic set` creates a topic that none has. With replication it goes into the catalog, and also reaches nodes that are down or join later. Otherwise a node that lacks the topic keeps the settings for its first message, and one that joins later asks the others. The [settings](../settings.md) are:',
+    'The change applies to every running nsqd; `tsq topic set` creates a topic that none has, and says so. A change that would discard stored messages, dead letters or records asks first, and without a terminal needs `--yes`. With replication it goes into the catalog, and also reaches nodes that are down or join later. Otherwise a node that lacks the topic keeps the settings for its first message, and one that joins later asks the others. The [settings](../settings.md) are:',
     ...rows.map(({ name, doc, allowed }) => `- \`${name}\`: ${doc}; ${allowed}`),
   ]
   return defineVerb({
@@ -158,21 +158,32 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       const confirmed = async (admin: Admin): Promise<Change<SettingsResult>> => {
         const advice = `create it first: tsq channel create ${topic} ${channel}`
         const { filter, ...others } = change
-        if (channel !== undefined && (filter ?? 'off') !== 'off')
-          await confirmFilter(call, admin, topic, channel, filter!).catch(
+        let discard = call.options.yes
+        if (channel !== undefined && (filter ?? 'off') !== 'off') {
+          const maySkip = await confirmFilter(call, admin, topic, channel, filter!).catch(
             hint('CHANNEL_NOT_FOUND', advice),
           )
+          discard ||= maySkip
+        }
+        // A script needs no preview, because nsqd refuses what would discard.
         if (isInteractive() && !call.options.yes) {
           const preview = await changingSettings(admin, { topic, channel }, others).preview()
-          if (preview.effect === 'loss') await confirmPreview(call, preview)
+          if (preview.effect === 'loss') {
+            await confirmPreview(call, preview)
+            discard = true
+          }
         }
         if (isPartitioning && !call.options.yes) await confirmReordering(admin, topic, change)
-        const options = isPartitioning && maxPauseMs > 0 ? { maxPauseMs } : {}
+        const options = { discard, ...(isPartitioning && maxPauseMs > 0 && { maxPauseMs }) }
+        // Nothing can be unset of a topic that does not exist, so its name is a mistake.
+        if (verb === 'unset' && channel === undefined) await admin.topicSettings(topic)
         const saving = changingSettings(admin, { topic, channel }, change, options)
         const apply = async () => {
           const done = await saving.apply().catch(hint('CHANNEL_NOT_FOUND', advice))
           if (done.result.failed.some(({ code }) => code === 'CHANNEL_NOT_FOUND'))
             call.warn(`the channel is missing on some nodes; ${advice}`)
+          if (done.result.created)
+            call.warn(`note: topic ${topic} did not exist, and has been created`)
           for (const note of listingNotes(topic, done.result)) call.warn(note)
           return done
         }

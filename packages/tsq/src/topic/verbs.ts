@@ -12,6 +12,7 @@ import {
   discardLines,
   nodeNames,
   onCluster,
+  queueLosses,
   topicArgs,
 } from '../common/nodes.ts'
 
@@ -53,7 +54,7 @@ export const pause = pausingVerb('pause')
 export const unpause = pausingVerb('unpause')
 export const remove = discardingVerb(
   'delete',
-  'Retained history and settings are deleted too. The reported number counts unfinished messages, once per channel.',
+  "Retained history and settings are deleted too, and so are a queue's dead jobs, records and schedules. If it has any of those, a script needs `--yes`. The reported number counts unfinished messages, once per channel.",
 )
 export const empty = discardingVerb(
   'empty',
@@ -80,6 +81,7 @@ function discardingVerb(verb: 'delete' | 'empty', note: string): Verb {
       askAndChange(call, {
         change: (admin) => discarding(admin, verb, call.args),
         lines: (result) => discardLines(verb, result),
+        sideEffects: verb === 'delete' ? queueLosses : undefined,
         printsNotes: verb === 'empty',
       }),
   })

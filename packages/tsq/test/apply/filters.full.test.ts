@@ -284,9 +284,11 @@ test('channels get the messages of a topic that appears after the plan', async (
   const plan = await prepare(cluster, readTopology(file))
   await world.must('channel create shop a')
   await publish(world)
-  await carryOut(cluster, plan)
-  assert.deepEqual(await depths(world), { a: 1, b: 3 })
+  // Nobody has been asked about the messages that the filter would skip.
+  await assert.rejects(carryOut(cluster, plan), /channel shop\/a: .*WOULD_DISCARD/)
   assert.match([...cluster.warnings].join(), /created meanwhile/)
+  await world.must(`apply --yes ${file}`)
+  assert.deepEqual(await depths(world), { a: 1, b: 3 })
 })
 
 test('apply fails while a node cannot save its settings', async (t) => {

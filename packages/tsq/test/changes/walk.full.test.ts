@@ -83,12 +83,12 @@ const ROWS: Readonly<Record<(typeof ACTION_NAMES)[number], Row>> = {
   },
   delete_topic: {
     request: ({ topic }) => [`DELETE /topics/${topic}`],
-    says: /discards 4 messages.*2 dead letters of .* are kept/s,
+    says: /discards 4 messages.*also discarded: 2 dead jobs/s,
     isLoss: true,
   },
   delete_channel: {
     request: ({ topic }) => [`DELETE /topics/${topic}/workers`],
-    says: /discards 4 jobs.*2 dead letters of .* are kept/s,
+    says: /discards 4 jobs.*also discarded: 2 dead jobs/s,
     isLoss: true,
   },
   tombstone_topic_producer: {
@@ -103,7 +103,7 @@ const ROWS: Readonly<Record<(typeof ACTION_NAMES)[number], Row>> = {
   },
   set_channel: {
     request: ({ topic }) => [
-      `PUT /settings?topic=${topic}&channel=workers`,
+      `PUT /settings?topic=${topic}&channel=workers&discard=true`,
       { filter: 'name in x' },
     ],
     says: /The filter skips 4 of 4/,

@@ -65,13 +65,16 @@ test('tsq channel copy replaces a backlog only with --force, and creates none if
   assert.match(advice, /already exists.*--force/)
   assert.equal((await channel(nsqd, 'copy', 'orders', 'slow', 'test'))[0], 0)
   assert.equal(depthOf(nsqd, 'test'), 3)
-  assert.equal((await channel(nsqd, 'copy', 'orders', 'slow', 'test', '--force'))[0], 0)
+  assert.equal((await channel(nsqd, 'copy', 'orders', 'slow', 'test', '--force', '--yes'))[0], 0)
 })
 
 test("tsq channel create reports the backlog that a topic's first channel skips", async (t) => {
   const nsqd = await startNsqd(t)
   await fetch(`http://${nsqd.httpAddress}/mpub?topic=orders`, { method: 'POST', body: 'a\nb' })
-  assert.match((await channel(nsqd, 'create', 'orders', 'first', 'end'))[1], /; 2 unread skipped/)
+  assert.match(
+    (await channel(nsqd, 'create', 'orders', 'first', 'end', '--yes'))[1],
+    /; 2 unread skipped/,
+  )
 })
 
 test('a copy does not get a limit at which the destination would refuse publishes', async (t) => {

@@ -61,8 +61,10 @@ export class TopicCalls {
       }
       case 'set':
         return call.channel === undefined
-          ? pick(await admin.setTopicSettings(topic, call.settings))
-          : pick(await admin.setChannelSettings(topic, call.channel, call.settings))
+          ? pick(await admin.setTopicSettings(topic, call.settings, { discard: true }))
+          : pick(
+              await admin.setChannelSettings(topic, call.channel, call.settings, { discard: true }),
+            )
       case 'previewFilter':
         return pick(
           await admin.previewFilter(topic, call.channel, call.filter),

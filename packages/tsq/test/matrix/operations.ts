@@ -38,7 +38,7 @@ export const OPERATIONS = {
   'delete the channel': { command: 'channel delete % c' },
   'empty the topic': { command: 'topic empty %' },
   'empty the channel': { command: 'channel empty % c' },
-  'seek to the end': { command: 'channel seek % c end' },
+  'seek to the end': { command: 'channel seek % c end --yes' },
   partition: { command: 'topic set % partitions=2' },
   resize: { command: 'topic set % partitions=1' },
   'back up and restore': {

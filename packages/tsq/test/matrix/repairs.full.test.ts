@@ -93,7 +93,7 @@ void test('commands that need the node that is down fail until it is forgotten',
     'channel pause % c',
     'topic unpause %',
     'topic empty %',
-    'channel seek % c end',
+    'channel seek % c end --yes',
   ]
   // The node has never had this topic.
   await world.must('channel create later c')

@@ -12,7 +12,8 @@ test("a schedule's id and run limit are set, shown, exported and applied", async
   )
   await first!('topic set mail dedupe_by=id track_ids=yes')
   const set = await first!('schedule set poll --cron=@yearly --id=p --max-run-time=90s mail x')
-  assert.deepEqual([set.code, set.err], [0, ''])
+  const note = 'tsq schedule set: note: schedule poll did not exist, and has been created\n'
+  assert.deepEqual([set.code, set.err], [0, note])
   const applied = await second!(`apply ${fileWith(t, (await first!('export')).out)}`)
   assert.equal(applied.code, 0, applied.err)
 

@@ -141,6 +141,7 @@ async function entryPoints(
     async command(topic, settings) {
       const words = Object.entries(settings).map((pair) => pair.join('='))
       const address = `--nsqd-http-address=${nsqd}`
+      await tsq('topic', 'create', topic, address)
       const { code, out, err } = await tsq('topic', 'set', topic, ...words, address)
       return { isAccepted: code === 0, text: code === 0 ? err : out + err }
     },

@@ -12,7 +12,7 @@ test('tsq topic and tsq channel change and show settings on every node', async (
   // A topic that no node has is created on all.
   const set = await tsq('topic', 'set', ...flags, 'orders', 'max_depth=1024MB', 'rate=5')
   assert.deepEqual([set.code, set.out], [0, all])
-  assert.match(set.err, /^.*note: orders is now listed on 2 nodes.*\n$/)
+  assert.match(set.err, /^.*has been created\n.*note: orders is now listed on 2 nodes.*\n$/)
 
   const shown = await tsq('topic', 'show', ...flags, 'orders')
   assert.ok(shown.out.startsWith(`${addresses.join(', ')}\n`), shown.out)

@@ -72,7 +72,7 @@ test('seek reports what it skips, and an empty address selects no cluster', asyn
     2,
   )
   assert.deepEqual(backlog(), [2, 2, 2])
-  const { out, err } = await run('channel seek orders billing 2999-01-01 --keep-unread=false')
+  const { out, err } = await run('channel seek orders billing 2999-01-01 --keep-unread=false --yes')
   assert.match(out, /: 0 messages; 2 unread skipped/)
   assert.match(err, /2999-01-01T00:00:00(Z|[+-]\d\d:\d\d), which is in the future/)
 })

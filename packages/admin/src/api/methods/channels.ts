@@ -43,7 +43,7 @@ export abstract class ChannelMethods extends TopicMethods {
     return this[RUNNER].runOnAll(
       options?.from === undefined ? 'provision' : 'alone',
       { topic, channel, options },
-      ['from', 'dryRun', 'settings', 'together'],
+      ['from', 'dryRun', 'settings', 'together', 'discard'],
       (op) => {
         const create = (): ReturnType<typeof createChannel> =>
           createChannel(op, topic, channel, options)

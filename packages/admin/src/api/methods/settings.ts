@@ -3,6 +3,7 @@ import { previewSettings } from '../operations/preview-settings.ts'
 import { changeSettings, readSettings, trySettings } from '../operations/settings.ts'
 import type {
   AdminResult,
+  ChannelSettingsOptions,
   EffectiveSettings,
   FilterPreview,
   SettingsChange,
@@ -47,10 +48,10 @@ export abstract class SettingsMethods extends ChannelMethods {
     return this[RUNNER].runOnAll(
       'provision',
       { topic, settings, options },
-      options?.dryRun ? ['maxPauseMs', 'dryRun'] : ['maxPauseMs', 'dryRun', 'channels'],
+      ['maxPauseMs', 'dryRun', 'discard', ...(options?.dryRun ? [] : (['channels'] as const))],
       (op) =>
         options.dryRun
-          ? trySettings(op, settings, topic)
+          ? trySettings(op, settings, topic, options.discard)
           : changeSettings(op, settings, topic, undefined, options),
       this[RUNNER].onEachNode(topic, 'if reachable'),
     )
@@ -61,12 +62,13 @@ export abstract class SettingsMethods extends ChannelMethods {
     topic: string,
     channel: string,
     settings: SettingsChange,
+    options: ChannelSettingsOptions = {},
   ): Promise<SettingsResult> {
     return this[RUNNER].runOnAll(
       'provision',
-      { topic, channel, settings },
-      [],
-      (op) => changeSettings(op, settings, topic, channel),
+      { topic, channel, settings, options },
+      ['discard'],
+      (op) => changeSettings(op, settings, topic, channel, options),
       this[RUNNER].onEachNode(topic, 'if reachable'),
     )
   }

@@ -102,7 +102,7 @@ export abstract class TopicMethods extends AdminBase {
     )
   }
 
-  /** Deletes the topic with its channels, history and settings. */
+  /** Deletes the topic with its channels, history and settings. A queue also loses its dead jobs, records and schedules. */
   deleteTopic(topic: string, options: DryRunOptions = {}): Promise<DiscardResult> {
     return this[RUNNER].runOnAll(
       'repeat',

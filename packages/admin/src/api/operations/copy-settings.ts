@@ -5,7 +5,7 @@ import { readAs } from '../../responses/fields.ts'
 import { SETTINGS } from '../../responses/settings.ts'
 import { type Json, objectIn } from '../../shapes.ts'
 import type { OnNode, Operation } from '../operation.ts'
-import { targetParams } from '../transport.ts'
+import { type Params, targetParams } from '../transport.ts'
 import type { NodeState } from './moving.ts'
 import { channelsIn } from './stats.ts'
 
@@ -118,6 +118,7 @@ export async function copySettings(
   topic: string,
   channel: string,
   step = 'settings',
+  consentFor: (node: string) => Params = () => ({}),
 ): Promise<string[]> {
   if (changes.length === 0) return []
   const params = { ...targetParams(topic, channel), ...operation.scope(step) }
@@ -127,7 +128,7 @@ export async function copySettings(
       .request(node, {
         method: 'PUT',
         path: PATH,
-        params,
+        params: { ...params, ...consentFor(node) },
         body: bodies.get(node)!,
       })
       .then(() => ({}))

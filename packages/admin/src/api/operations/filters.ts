@@ -43,14 +43,13 @@ export async function refusePartialWidening(
   operation: Operation,
   nodes: readonly string[],
   change: { readonly path: string; readonly params: Params; readonly body: string },
+  consentFor: (node: string) => Params = () => ({}),
 ): Promise<void> {
   const trial = new Operation(operation.transport, operation.isWholeCluster)
-  const request = {
-    ...change,
-    method: 'PUT',
-    params: { ...change.params, dry_run: 'true' },
-  } as const
-  const answers = await trial.each(nodes, (node) => trial.transport.request(node, request))
+  const answers = await trial.each(nodes, (node) => {
+    const params = { ...change.params, ...consentFor(node), dry_run: 'true' }
+    return trial.transport.request(node, { ...change, method: 'PUT', params })
+  })
   if (!answers.some((one) => one['widens_filter'] === true)) return
   const silent = [...operation.failed, ...trial.failed].filter(
     ({ kind, code }) => kind === 'nsqd' && (code === 'UNREACHABLE' || code === 'EXITING'),

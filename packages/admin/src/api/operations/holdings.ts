@@ -8,6 +8,8 @@ import type { TopicSnapshot } from '../../responses/stats/index.ts'
 import type { Operation } from '../operation.ts'
 
 const OFF = new Set<unknown>(['', 0, '0', '0s', 'off', 'no'])
+/** The phrase for the schedules that a queue stores in its topic. */
+export const STORED_SCHEDULES = "the queue's schedules"
 
 export interface Holdings {
   readonly channels: readonly string[]
@@ -83,7 +85,7 @@ export function describeHoldings(all: readonly Holdings[]): string[] {
     ...listed('channels', 'channels'),
     ...listed('pauses', 'pauses'),
     ...listed('settings', 'settings'),
-    ...flagged("the queue's schedules", 'hasSchedules'),
+    ...flagged(STORED_SCHEDULES, 'hasSchedules'),
     ...flagged('history', 'hasHistory'),
     ...flagged('ids for deduplication', 'hasIds'),
     ...flagged('any settings, which could not be read', 'isUnknown'),

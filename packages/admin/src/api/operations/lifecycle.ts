@@ -15,6 +15,7 @@ import type { AdminResult, DiscardResult, DryRunOptions, PartitionSummary } from
 import { excuseAbsent, excuseIfInCatalog, usesCatalog } from './absent-nodes.ts'
 import { describeHoldings, type Holdings, holdingsOf } from './holdings.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
+import { describeQueueDiscards, queueDiscardsOn } from './queue-holdings.ts'
 import { spreadSettings } from './spread-settings.ts'
 import { topicsIn, unfinished } from './stats.ts'
 import { countRecords } from './records.ts'
@@ -114,7 +115,18 @@ export async function discard(
   const isOnEachNode = verb === 'empty' && partitions.length === 0
   if (isOnEachNode) operation.requireAllNodes()
   operation.warnings.push(...countWarnings(partitions))
-  if (verb === 'delete' && channel === undefined) await warnOfSchedules(operation, topic)
+  const responding = nodes.map(({ node }) => node)
+  const queue =
+    verb === 'delete' && queueNode !== undefined
+      ? await queueDiscardsOn(
+          operation,
+          responding,
+          pathOf(verb, channel),
+          targetParams(topic, channel),
+        )
+      : undefined
+  if (verb === 'delete' && channel === undefined)
+    await warnOfSchedules(operation, topic, queue?.schedules ?? [])
   if (verb === 'delete' && channel !== undefined && queueNode !== undefined)
     await warnOfMissedJobs(operation, queueNode, topic, channel)
   if (verb === 'delete' && consumers > 0) {
@@ -123,14 +135,9 @@ export async function discard(
       `${name} has consumers, which can create it again without its settings when they reconnect: stop them, and then delete it`,
     )
   }
-  if (verb === 'delete') {
+  if (verb === 'delete' && queue === undefined) {
     const channels = channel ?? [...holdings.values()].flatMap((one) => one.channels)
-    await warnOfDeadLetters(
-      operation,
-      nodes.map(({ node }) => node),
-      topic,
-      [channels].flat(),
-    )
+    await warnOfDeadLetters(operation, responding, topic, [channels].flat())
   }
   if (!dryRun && verb === 'delete' && (await isDenied(operation, nodes, topic, channel))) {
     return { ...operation.result([]), messages: 0 }
@@ -159,11 +166,16 @@ export async function discard(
   }
   if (nodes.length > 0 && !isOnEachNode && usesCatalog(operation, allStats, channel))
     excuseAbsent(operation)
-  const alsoDiscarded = describeHoldings(nodes.flatMap(({ node }) => holdings.get(node) ?? []))
+  const ofQueue = nodes.length > 0 ? queue : undefined
+  const alsoDiscarded = [
+    ...describeQueueDiscards(ofQueue),
+    ...describeHoldings(nodes.flatMap(({ node }) => holdings.get(node) ?? [])),
+  ]
   return {
     ...operation.result(nodes),
     messages: sum(nodes, 'messages'),
     ...(alsoDiscarded.length > 0 && { alsoDiscarded }),
+    ...(ofQueue && { queue: ofQueue }),
   }
 }
 
@@ -226,7 +238,7 @@ async function unregister(
   return answers.some(({ found }) => found)
 }
 
-/** Dead letters and records are in topics of their own, and would be forgotten there. */
+/** Unless they are a queue's, dead letters and records stay in topics of their own, and would be forgotten there. */
 async function warnOfDeadLetters(
   operation: Operation,
   nodes: readonly string[],
@@ -256,8 +268,12 @@ async function warnOfDeadLetters(
   }
 }
 
-/** Schedules outlive their topic. */
-async function warnOfSchedules(operation: Operation, topic: string): Promise<void> {
+/** Schedules outlive their topic, except those that are deleted with a queue. */
+async function warnOfSchedules(
+  operation: Operation,
+  topic: string,
+  deleted: readonly string[],
+): Promise<void> {
   const step = new Operation(operation.transport, operation.isWholeCluster)
   const responding = (await step.discover()).filter(
     (address) => !operation.failed.some(({ node }) => node === address),
@@ -265,7 +281,7 @@ async function warnOfSchedules(operation: Operation, topic: string): Promise<voi
   const able = await nodesWith(step, responding, 'schedules')
   const all = await step.read(able, '/schedules', {}, (json) => readAs(SCHEDULES, json))
   for (const { name, topic: target } of all.flatMap(({ schedules }) => schedules)) {
-    if (target !== topic) continue
+    if (target !== topic || deleted.includes(name)) continue
     operation.warnings.push(
       `schedule ${name} is kept, and still publishes to ${topic}: to end it, run "tsq schedule delete ${name}"`,
     )
@@ -285,7 +301,13 @@ async function warnOfMissedJobs(
   const step = new Operation(operation.transport, operation.isWholeCluster)
   const [stats] = await step.read([node], '/stats', statsParams(topic), statsIn)
   // If the node has not answered, there may be others.
-  if (stats?.topics?.[0]?.channels.every((one) => one.channel_name === channel)) return
+  if (stats?.topics?.[0]?.channels.every((one) => one.channel_name === channel)) {
+    if (stats.topics[0].schedule_count !== undefined)
+      operation.warnings.push(
+        `the schedules from the queue's schedule() belong to its topic, and go on adding jobs: to delete the whole queue, run "tsq topic delete ${topic}"`,
+      )
+    return
+  }
   operation.warnings.push(
     `channel ${channel} belongs to a queue. Until the application declares it again, it misses the jobs from the outbox and from schedules, which go to the topic's other channels: if the queue is still in use, run "tsq channel empty ${topic} ${channel}" instead`,
   )

@@ -4,6 +4,7 @@ import { type Params, statsParams } from '../transport.ts'
 import { SourceError } from '../../http/upstream-error.ts'
 import { readAs } from '../../responses/fields.ts'
 import { MESSAGE_ID, POSITION } from '../../responses/messages.ts'
+import { isLimitSetting } from '../../responses/previews.ts'
 import { statsIn } from '../../responses/stats/index.ts'
 import type { Json } from '../../shapes.ts'
 import { formatPosition, invalid } from '../arguments.ts'
@@ -19,10 +20,10 @@ import type {
 } from '../types.ts'
 import { excuseAbsent, excuseIfInCatalog, usesCatalog } from './absent-nodes.ts'
 import { copySettings, settingsToCopy, splitAtMove, undoSettings } from './copy-settings.ts'
-import { type Initial, initialOf, postCreate } from './initial-settings.ts'
+import { consentToCreate, type Initial, initialOf, postCreate } from './initial-settings.ts'
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
-import { requireOnAll } from './refusals.ts'
+import { allowDiscarding, requireOnAll } from './refusals.ts'
 import { findMessage, refuseAmbiguous } from './one-message.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
@@ -117,14 +118,17 @@ async function ensureChannel(
   const isEverywhere = operation.areUnlisted(having)
   const addresses = isEverywhere ? await operation.allNodes() : having
   if (initial !== undefined) await requireOnAll(operation, addresses, 'create_with', 'settings')
+  const consentFor = await consentToCreate(operation, addresses, { topic, channel }, initial)
+  if (consentFor === undefined) return total(operation, [])
   const nodes = await operation.each(addresses, async (node) => {
+    const target = { topic, channel, ...consentFor(node) }
     const request = { method: 'GET', path: '/stats', params: statsParams(topic) } as const
     const stats = await operation.transport.request(node, request)
     const [before] = topicsIn(stats)
     const mustList = isEverywhere && statsIn(stats).topics?.[0]?.unlisted === true
     if (dryRun && initial !== undefined) {
       // nsqd checks the permissions even if it lacks the topic.
-      await postCreate(operation, node, { topic, channel, dry_run: 'true' }, initial).catch(
+      await postCreate(operation, node, { ...target, dry_run: 'true' }, initial).catch(
         (error: unknown) => {
           if (!(error instanceof SourceError) || error.status !== 404) throw error
         },
@@ -134,7 +138,7 @@ async function ensureChannel(
         const scope = isEverywhere ? operation.scope('topic') : {}
         await operation.post(node, '/topic/create', { topic, ...scope })
       }
-      await postCreate(operation, node, { topic, channel, ...operation.scope('create') }, initial)
+      await postCreate(operation, node, { ...target, ...operation.scope('create') }, initial)
     }
     const existing = before?.channels.filter(({ name }) => name === channel) ?? []
     return { ...EMPTY, messages: (before?.depth ?? 0) + unfinished(existing) }
@@ -220,7 +224,13 @@ export async function copyChannel(
   if (!dryRun) await recordChannel(operation, states, nodes, topic, channel)
   if (isPrepared) await undoSettings(operation, before, nodes, topic, channel)
   const remaining = after.filter(({ node }) => nodes.some((one) => one.node === node))
-  await copySettings(operation, remaining, topic, channel)
+  // The copy has only the source's messages, to which these limits apply already.
+  const limited = remaining.filter(({ values }) => Object.keys(values).some(isLimitSetting))
+  const consentFor = await allowDiscarding(
+    operation,
+    limited.map(({ node }) => node),
+  )
+  await copySettings(operation, remaining, topic, channel, 'settings', consentFor)
   operation.expectTarget(nodes, topic, source)
   // If a node has failed during the copy, a setting may not have been copied.
   if (operation.failed.length === failedAtStart)
@@ -309,7 +319,7 @@ function createdIn(json: Json, node: string, channel: string, from: string): Cha
 }
 
 /** Whether a position can only be meant to replace the channel's backlog. Nothing is older than `beginning`. */
-function asksToSkip(position: Position): boolean {
+export function asksToSkip(position: Position): boolean {
   if (position instanceof Date) return false
   return position === 'end' || position === 'beginning' || sourceOf(position) !== undefined
 }

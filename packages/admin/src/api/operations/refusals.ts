@@ -3,7 +3,8 @@
 
 import { AdminError } from '../error.ts'
 import { Operation } from '../operation.ts'
-import type { NodeFailure } from '../types.ts'
+import type { Params } from '../transport.ts'
+import type { AdminResult, NodeFailure } from '../types.ts'
 
 const REFUSALS = new Set([
   'CHANNEL_FULL',
@@ -11,6 +12,7 @@ const REFUSALS = new Set([
   'INVALID_SETTING',
   'SETTINGS_DAMAGED',
   'TOPIC_PROTECTED',
+  'WOULD_DISCARD',
 ])
 
 /** Whether a node has rejected the change itself, as opposed to failing to make it. */
@@ -39,4 +41,26 @@ export async function requireOnAll(
     'NOT_SUPPORTED',
     `${description}: not supported by ${lacking.join(', ')}; replace NSQ's nsqd with tsq's first`,
   )
+}
+
+/**
+ * For each node, the parameters that let a change of settings discard stored data. A node of 0.9.0
+ * needs none, and would refuse them.
+ *
+ * @param nodes those on which it may.
+ */
+export async function allowDiscarding(
+  { transport, isWholeCluster }: Operation,
+  nodes: readonly string[],
+): Promise<(node: string) => Params> {
+  const features = await new Operation(transport, isWholeCluster).features(nodes)
+  return (node): Params => (features.get(node)?.includes('discard') ? { discard: 'true' } : {})
+}
+
+/** @throws {AdminError} `WOULD_DISCARD` if no node has made a change, because it would discard stored data. */
+export function throwIfDiscarding(result: AdminResult): void {
+  const refusals = result.failed.filter(({ code }) => code === 'WOULD_DISCARD')
+  if (result.nodes.length > 0 || refusals.length === 0) return
+  const reasons = new Set(refusals.map(({ message }) => message))
+  throw new AdminError('WOULD_DISCARD', [...reasons].join('; '), result)
 }

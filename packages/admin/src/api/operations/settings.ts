@@ -2,11 +2,12 @@ import { isValidName } from '@tsq/protocol'
 import { withLocalZone } from '@tsq/protocol/values'
 
 import { exactText, map, readAs } from '../../responses/fields.ts'
+import { isLimitSetting } from '../../responses/previews.ts'
 import { SETTINGS } from '../../responses/settings.ts'
 import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
 import { type OnNode, Operation, refusal } from '../operation.ts'
-import { type AdminRequest, targetParams } from '../transport.ts'
+import { type AdminRequest, type Params, targetParams } from '../transport.ts'
 import type {
   AdminResult,
   EffectiveSettings,
@@ -17,7 +18,7 @@ import type {
 import { excuseIfInCatalog } from './absent-nodes.ts'
 import { divideOperatorsRate } from './divide-rate.ts'
 import { refusePartialWidening } from './filters.ts'
-import { isRefusal, takeRefusals } from './refusals.ts'
+import { allowDiscarding, isRefusal, takeRefusals } from './refusals.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
 
 const PATH = '/topic/settings'
@@ -46,7 +47,7 @@ export async function changeSettings(
   change: SettingsChange,
   topic: string,
   channel?: string,
-  { maxPauseMs, channels }: TopicSettingsOptions = {},
+  { maxPauseMs, channels, discard = false }: TopicSettingsOptions = {},
 ): Promise<SettingsResult> {
   const body = JSON.stringify({
     ...portableSettings(change),
@@ -65,10 +66,23 @@ export async function changeSettings(
     ...pause,
     ...(channels && { with_channels: 'true' }),
   }
-  if ('filter' in change) await refusePartialWidening(operation, able, { path: PATH, params, body })
+  const consentFor = await allowDiscarding(operation, discard ? able : [])
+  if ('filter' in change)
+    await refusePartialWidening(operation, able, { path: PATH, params, body }, consentFor)
   const workMs = Number(change['partitions']) > 0 ? PARTITIONING_MS + (maxPauseMs ?? 0) : undefined
   const request = { method: 'PUT', path: PATH, params, body, workMs } as const
-  const nodes = await putUnlessRefused(operation, able, request)
+  const setsLimit = [change, ...Object.values(channels ?? {})].some((values) =>
+    Object.keys(values).some(isLimitSetting),
+  )
+  const answers = await putUnlessRefused(
+    operation,
+    able,
+    request,
+    consentFor,
+    setsLimit && !discard,
+  )
+  const nodes = answers.map(({ node, view }) => ({ node, ...view }))
+  const isCreated = answers.length > 0 && (isNew || answers.every(({ hasCreated }) => hasCreated))
   if (nodes.length === 0 && operation.failed.some(isRefusal)) return operation.result([])
   operation.expectTarget(nodes, topic, channel)
   if (change['rate']) await divideOperatorsRate(operation, topic, channel, nodes)
@@ -92,6 +106,7 @@ export async function changeSettings(
   const newlyListed = isNew ? changed : listed
   return {
     ...operation.result(nodes),
+    ...(isCreated && { created: true }),
     ...(unlisted && { unlisted }),
     ...(newlyListed.length > 0 && { newlyListed }),
   }
@@ -102,31 +117,49 @@ export async function trySettings(
   operation: Operation,
   change: SettingsChange,
   topic: string,
+  discard = false,
 ): Promise<SettingsResult> {
   const body = JSON.stringify(portableSettings(change))
-  const request = { method: 'PUT', path: PATH, params: { topic, dry_run: 'true' }, body } as const
   const features = await operation.features(await operation.allNodes())
   operation.absentCodes.add('NOT_SUPPORTED')
   const nodes = await operation.each([...features.keys()], async (node) => {
     if (!features.get(node)!.includes('settings'))
       throw refusal(node, 'NOT_SUPPORTED', `${node} does not support settings`)
+    const consent = discard && features.get(node)!.includes('discard') && { discard: 'true' }
+    const params = { topic, dry_run: 'true', ...consent }
+    const request = { method: 'PUT', path: PATH, params, body } as const
     return settingsIn(await operation.transport.request(node, request), operation)
   })
   return operation.result(nodes)
 }
 
-/** Nodes can differ in what they accept, by their flags, users and release. */
+/**
+ * Nodes can differ in what they accept, by their flags, users, release and messages.
+ *
+ * @param isCounted whether each node counts what the change would discard.
+ */
 async function putUnlessRefused(
   operation: Operation,
   nodes: readonly string[],
   change: AdminRequest,
-): Promise<OnNode<EffectiveSettings>[]> {
-  const put = (step: Operation, request = change) =>
-    step.each(nodes, async (node) => settingsIn(await step.transport.request(node, request), step))
-  if (nodes.length < 2) return put(operation)
+  consentFor: (node: string) => Params,
+  isCounted: boolean,
+): Promise<OnNode<{ readonly view: EffectiveSettings; readonly hasCreated: boolean }>[]> {
+  const put = (step: Operation, request: AdminRequest, consent = consentFor) =>
+    step.each(nodes, async (node) => {
+      const params = { ...request.params, ...consent(node) }
+      const json = await step.transport.request(node, { ...request, params })
+      return { view: settingsIn(json, step), hasCreated: json['created'] === true }
+    })
+  if (nodes.length < 2) return put(operation, change)
   const trial = new Operation(operation.transport, operation.isWholeCluster)
-  await put(trial, { ...change, params: { ...change.params, dry_run: 'true' }, workMs: undefined })
-  return takeRefusals(operation, trial) ? [] : put(operation)
+  const params = { ...change.params, dry_run: 'true' }
+  const accepting = await put(trial, { ...change, params, workMs: undefined })
+  if (takeRefusals(operation, trial)) return []
+  if (!isCounted) return put(operation, change)
+  // A node that counted again could refuse, for a message that has just arrived, what the others have done.
+  const counted = accepting.map(({ node }) => node)
+  return put(operation, change, await allowDiscarding(operation, counted))
 }
 
 /** Returns the values in a form that means the same on every node. */

@@ -16,7 +16,7 @@ const MAX_RANGES = 1_000
 export class ChannelHistory {
   /** Messages below were released before the channel was created. 0 after a move or a restart. */
   createdAt = 0
-  /** {@link createdAt} from before a restart. A crash can leave it outdated, so it serves only for warnings. */
+  /** {@link createdAt} from before a restart. A crash can leave it outdated, so it decides nothing about delivery. */
   restoredStart = 0
   readonly sequences = new Holes()
   readonly #state: ChannelState

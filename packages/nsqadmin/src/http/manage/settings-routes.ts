@@ -78,7 +78,7 @@ function rowsOf(subject: 'topic' | 'channel'): SettingRow[] {
 
 function changing({ admin, sampler }: WriteContext, request: HttpRequest): Plan {
   // A misspelled or empty channel would apply the settings to every channel.
-  onlyFields(queryFields(request), ['topic', 'channel', '_'])
+  onlyFields(queryFields(request), ['topic', 'channel', 'discard', '_'])
   if (request.query.get('channel') === '') throw new HttpError(400, 'INVALID_CHANNEL')
   const { topic, channel } = targetIn(request)
   const subject = channel === undefined ? 'topic' : 'channel'
@@ -91,7 +91,10 @@ function changing({ admin, sampler }: WriteContext, request: HttpRequest): Plan 
     detail: words.join(' '),
     isPrivate: true,
   } as const
-  const change = changingSettings(admin, withKind(sampler, { topic, channel }), settings)
+  const discard = request.query.get('discard') === 'true'
+  const change = changingSettings(admin, withKind(sampler, { topic, channel }), settings, {
+    discard,
+  })
   return planOf(action, change, {
     amend(done, { nodes }) {
       // A time without a zone gets this process's, so nsqd cannot warn about it.

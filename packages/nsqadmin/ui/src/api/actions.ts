@@ -74,6 +74,11 @@ export function changeSettings(
   return { method: 'PUT', path: '/settings', params: { topic, channel }, body: change }
 }
 
+/** The same change of settings, which the user has allowed to discard stored data. */
+export function withDiscard(change: Change): Change {
+  return { ...change, params: { ...change.params, discard: 'true' } }
+}
+
 export function tombstone(topic: string, node: string): Change {
   return { method: 'DELETE', path: nodePath(node), body: { topic } }
 }

@@ -6,7 +6,7 @@ import { Badge, Button, monoInputClass, Notice, Panel, TextInput } from '@tsq/ui
 import { plural } from '@tsq/ui/format'
 
 import type { Outcome, Settings } from '../../../src/api.ts'
-import { changeSettings, preview, type Queue } from '../api/actions.ts'
+import { changeSettings, preview, type Queue, withDiscard } from '../api/actions.ts'
 import { settingsQuery } from '../api/queries.ts'
 import { channelPath } from '../lib/routes.ts'
 import {
@@ -65,7 +65,13 @@ function SettingsForm({ queue, isQueue, settings }: SettingsFormProps) {
     checking.mutate(change, {
       onSuccess({ effect }) {
         if (effect !== 'loss') saving.send(change)
-        else confirmAction({ title, verb: 'Save and discard', change, onDone: keepUnlessSaved })
+        else
+          confirmAction({
+            title,
+            verb: 'Save and discard',
+            change: withDiscard(change),
+            onDone: keepUnlessSaved,
+          })
       },
     })
   }

@@ -117,6 +117,10 @@ const OF_NODES: Readonly<Partial<Record<HttpErrorCode, Sentences>>> = {
   UNAUTHORIZED: DENIED,
   UNKNOWN_HOST: ['nsqadmin does not accept this host name.', 'Add it with --allowed-host.'],
   UNSUPPORTED_ARG: BAD_REQUEST,
+  WOULD_DISCARD: [
+    'The change would discard stored data, so nothing was changed.',
+    'Save again to see what, and to confirm it.',
+  ],
 }
 
 const ALL: Readonly<Record<string, Sentences | undefined>> = { ...OF_NODES, ...OF_NSQADMIN }

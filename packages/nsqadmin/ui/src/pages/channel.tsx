@@ -102,7 +102,7 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
             queueName={queue && queueName(queue)}
             isPaused={response.data.paused}
             isHeld={heldUntil !== null}
-            onDeleted={() => navigate(topicPath(topic))}
+            onDeleted={() => navigate(queue ? '/queues' : topicPath(topic))}
           />
         )
       }

@@ -7,6 +7,7 @@ import { countUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
 import { changePause } from './pauses.ts'
 import { checkUnprotected } from './protection.ts'
+import { QueueDeletion } from './queue-deletion.ts'
 import { checkSaved, withSaveTimeout } from './save-timeout.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 
@@ -27,15 +28,20 @@ export function channelRoutes(nsqd: AdminHost): Route[] {
         const topic = topicOf(nsqd, topicName)
         const channel = channelOf(topic, channelName)
         if (change.kind !== 'pause') checkUnprotected(nsqd, topic, channel)
-        return 'dry_run' in params && params.dry_run(request)
-          ? { messages: countUnfinished(channel) }
-          : changeTopic(nsqd, request, { ...change, channel: channelName }, async () => {
-              const failure = (): Error | undefined =>
-                saveErrorOf(topic, (saver) => saver.channelError(channelName))
-              const saving = handle(topic, channel, request)
-              if (saving !== undefined) await withSaveTimeout(nsqd, saving, failure)
-              checkSaved(failure())
-            })
+        const queue =
+          change.kind === 'delete' ? QueueDeletion.of(nsqd, request, topic, channelName) : undefined
+        queue?.checkUnprotected()
+        if ('dry_run' in params && params.dry_run(request))
+          return { messages: countUnfinished(channel), ...(queue && { queue: queue.preview }) }
+        const apply = (): Promise<void> =>
+          changeTopic(nsqd, request, { ...change, channel: channelName }, async () => {
+            const failure = (): Error | undefined =>
+              saveErrorOf(topic, (saver) => saver.channelError(channelName))
+            const saving = handle(topic, channel, request)
+            if (saving !== undefined) await withSaveTimeout(nsqd, saving, failure)
+            checkSaved(failure())
+          })
+        return queue === undefined ? apply() : queue.run(apply)
       },
     }
   }

@@ -168,7 +168,7 @@ export function isFromNsqadmin({ headers }: HttpRequest): boolean {
 }
 
 /** The request's id with a fingerprint of what it asks for, which is the same on every node and at any time. */
-function changeIdOf(request: HttpRequest, change: Change): string | undefined {
+export function changeIdOf(request: HttpRequest, change: Change): string | undefined {
   const given = params.request_id(request)
   if (given === undefined) return undefined
   // The catalog stores the id, and gives ":" and "/" a meaning.

@@ -1,8 +1,16 @@
 import type { ResponseBody } from '@tsq/admin/responses'
-import { compareCopies, settingsCopyIn, type Topic, wantsReplica } from '@tsq/broker'
+import {
+  compareCopies,
+  type SettingsCopy,
+  settingsCopyIn,
+  type Topic,
+  wantsReplica,
+} from '@tsq/broker'
 import { HttpError, type Route } from '@tsq/daemon'
-import { isEphemeralName } from '@tsq/protocol'
+import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
+import { type Loss, lossesOf } from '../../declare/discarding.ts'
+import type { Values } from '../../declare/merge.ts'
 import { settingsIn } from '../setting-checks.ts'
 import { type AdminHost, openTopic, paramsOf, topicOf } from '../params.ts'
 
@@ -35,7 +43,7 @@ export function copyRoutes(nsqd: AdminHost): Route[] {
       method: 'PUT',
       path,
       maxBodyBytes: MAX_BODY_BYTES,
-      handle: (request) => {
+      handle: async (request) => {
         const name = writing.topic(request)
         const copy = settingsCopyIn(settingsIn(request.body))
         if (copy === undefined)
@@ -45,6 +53,9 @@ export function copyRoutes(nsqd: AdminHost): Route[] {
           )
         if (isEphemeralName(name) || nsqd.replication?.isReplicated(name) === true)
           throw refusal('the topic is ephemeral or replicated on this node')
+        const counting = lossesOfCopy(nsqd, name, copy)
+        if (counting !== undefined && (await counting).length > 0)
+          throw refusal('they would discard messages that this node has stored')
         const topic = openTopic(nsqd, name, true)
         const { settings } = topic
         const isNewer = compareCopies(settings.copy(), copy) > 0
@@ -57,6 +68,22 @@ export function copyRoutes(nsqd: AdminHost): Route[] {
       },
     },
   ]
+}
+
+/** Undefined, and no promise, unless the copy would replace the defaults of a topic that is in use here. */
+function lossesOfCopy(
+  nsqd: AdminHost,
+  name: TopicName,
+  copy: SettingsCopy,
+): Promise<Loss[]> | undefined {
+  const topic = nsqd.broker.find(name)
+  if (topic === undefined || topic.isUnlisted || topic.settings.hasOverrides) return undefined
+  const next = topic.settings.withChanges({})
+  next.takeCopy(copy)
+  const { own, channels } = next.view()
+  const byName = Object.entries(channels) as [ChannelName, Values][]
+  const change = { topic: own, channels: new Map(byName) }
+  return lossesOf(nsqd, { topic: name, change, isShared: false, mayRead: () => false })
 }
 
 function refusal(detail: string): HttpError {

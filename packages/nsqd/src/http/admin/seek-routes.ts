@@ -17,6 +17,7 @@ import { type ChannelName, formatDuration } from '@tsq/protocol'
 import { saveErrorOf } from '../../jobs/confirming.ts'
 import { changeTopic, checkCatalog } from './cluster-changes.ts'
 import { changeLogs, respondAfter } from './confirmation.ts'
+import { checkDiscards } from './discard-check.ts'
 import { createChannels, type InitialSettings, initialSettingsIn } from './initial-settings.ts'
 import { checkUnprotected } from './protection.ts'
 import { checkSaved, notSaved, withSaveTimeout } from './save-timeout.ts'
@@ -48,6 +49,16 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
         const from = creating.from(request)?.(nsqd.broker.clock.wallMs())
         // Behaves like nsqd 1.3.0, which has no `from`.
         if (from === undefined || topic.channels.has(channelName)) {
+          // A topic's first channels apply their limits to the messages that have waited for them.
+          const channels = new Map([...(initial ?? [])].filter(([one]) => !topic.channels.has(one)))
+          const counting =
+            creating.with(request) === 'settings'
+              ? checkDiscards(nsqd, request, topicName, { topic: {}, channels })
+              : undefined
+          if (counting !== undefined) {
+            await counting
+            if (topic.isExiting) throw new HttpError(404, 'TOPIC_NOT_FOUND')
+          }
           if (creating.dry_run(request)) {
             const isLate =
               initial && from && hasMissedStart(topic, channelName, positionInTopic(topic, from))

@@ -4,6 +4,7 @@ import {
   DECLARED,
   decodeDeclared,
   HOLD_UNTIL,
+  type SettingsChange,
   SettingsError,
   type Topic,
   warningsOf,
@@ -18,8 +19,14 @@ import { catalogWarnings, changeTopic } from './cluster-changes.ts'
 import { hasKeysOrIds, impliedPartitions } from '../../declare/durability.ts'
 import { widensFilter } from '../../declare/widening.ts'
 import { previewOfChange } from './change-preview.ts'
+import { checkDiscards } from './discard-check.ts'
 import { checkFilterChange, previewOf } from './filter-changes.ts'
-import { checkInitial, createChannels, permittedChannels } from './initial-settings.ts'
+import {
+  checkInitial,
+  createChannels,
+  type InitialSettings,
+  permittedChannels,
+} from './initial-settings.ts'
 import { invalidArg } from '../spec/parameter.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
 import { checkChange, settingsIn, settingsUnder, warningsAfter } from '../setting-checks.ts'
@@ -89,9 +96,12 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         }
         if (channel !== undefined && values['filter'])
           await checkFilterChange(nsqd, request, name, channel, values)
+        const counting = checkDiscards(nsqd, request, name, changeOf(request, values, initial))
+        if (counting !== undefined) await counting
         if (changing.dry_run(request)) return dryRun(name, channel, values)
+        const isNew = broker.find(name) === undefined
         // Clients could use a new topic without its channels while it asks other nodes.
-        const mustNotWait = initial !== undefined && broker.find(name) === undefined
+        const mustNotWait = initial !== undefined && isNew
         // After validation, so that a refused change does not create the topic.
         const opened = isCreatedByCatalog(request, values) ? undefined : open(request)
         const pending = opened && nsqd.lookupds?.pendingSettings?.(opened)
@@ -119,10 +129,24 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           broker.clock.wallMs(),
         )
         warnings.push(...perNodeWarning(nsqd, topic, values), ...pastHold, ...unsavedWarning(topic))
-        return { ...settingsView(topic, channel), warnings }
+        return { ...settingsView(topic, channel), ...(isNew && { created: true }), warnings }
       },
     },
   ]
+
+  /** What the request changes, as the count of discards takes it. */
+  function changeOf(
+    request: HttpRequest,
+    given: Values,
+    initial: InitialSettings = new Map(),
+  ): SettingsChange {
+    const channel = changing.channel(request)
+    const values = withCatalogValues(request, given, channel)
+    if (channel === undefined) return { topic: values, channels: initial }
+    // The route responds with 404 for a missing channel.
+    const exists = broker.find(changing.topic(request))?.channels.has(channel) === true
+    return { topic: {}, channels: new Map(exists ? [[channel, values]] : []) }
+  }
 
   function dryRun(
     name: TopicName,

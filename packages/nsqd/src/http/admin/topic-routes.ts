@@ -6,6 +6,7 @@ import { countAllUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
 import { changePause } from './pauses.ts'
 import { checkUnprotected } from './protection.ts'
+import { QueueDeletion } from './queue-deletion.ts'
 import { checkSaved } from './save-timeout.ts'
 import { type AdminHost, openTopic, paramsOf, topicOf } from '../params.ts'
 
@@ -25,13 +26,18 @@ export function topicRoutes(nsqd: AdminHost): Route[] {
       if (isApplied(nsqd, request, { kind: 'delete' })) return undefined
       const topic = topicOf(nsqd, deleting.topic(request))
       checkUnprotected(nsqd, topic)
-      if (!deleting.dry_run(request)) {
-        return changeTopic(nsqd, request, { kind: 'delete' }, () => {
+      const queue = QueueDeletion.of(nsqd, request, topic)
+      queue?.checkUnprotected()
+      if (deleting.dry_run(request)) {
+        const messages = topic.stats().depth + countAllUnfinished(topic)
+        return { messages, ...(queue && { queue: queue.preview }) }
+      }
+      const remove = (): Promise<void> =>
+        changeTopic(nsqd, request, { kind: 'delete' }, () => {
           broker.delete(topic.name)
           checkSaved(broker.removalError(topic.name))
         })
-      }
-      return { messages: topic.stats().depth + countAllUnfinished(topic) }
+      return queue === undefined ? remove() : queue.run(remove)
     }),
     post('/topic/empty', (request) => {
       const topic = topicOf(nsqd, emptying.topic(request))

@@ -1,7 +1,7 @@
 // The routes for whole topics, channels and schedules, with `cluster=true`. The catalog brings most of
 // their changes to the other nodes, so one node that has the topic or channel carries them out.
 
-import { hasGuaranteedBacklog, mergePreviews } from '@tsq/admin/merging'
+import { hasGuaranteedBacklog, mergePreviews, mergeQueueDiscards } from '@tsq/admin/merging'
 import type { ResponseBody } from '@tsq/admin/responses'
 import type { StatsSnapshot } from '@tsq/admin/stats'
 import { filterOf } from '@tsq/broker'
@@ -164,7 +164,8 @@ async function mayBeElsewhere(
 async function countDiscarded(inquiry: Inquiry, host: HttpHost, route: Route): Response {
   if (!inquiry.members.isReplicated) return here(inquiry, host, route)
   const { bodies, marks } = (await inquiry.askAll<ResponseBody<'Discarded'>>()).require()
-  return { messages: total(bodies, 'messages'), ...marks }
+  const queue = mergeQueueDiscards(bodies)
+  return { messages: total(bodies, 'messages'), ...(queue && { queue }), ...marks }
 }
 
 /** The same request, for a response that says why it covers no other node. */

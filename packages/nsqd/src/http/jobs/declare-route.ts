@@ -90,8 +90,8 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   if (isOnlyConsumer(request)) host.broker.checkExists(topic)
   const declaration = new Declaration(host, topic, channel, fields.version)
   const { warnings } = declaration
-  if (grantOf(request)?.allows('subscribe', topic, channel) === false)
-    warnings.push(...checkCreation(host, topic, channel))
+  declaration.mayRead = grantOf(request)?.allows('subscribe', topic, channel) !== false
+  if (!declaration.mayRead) warnings.push(...checkCreation(host, topic, channel))
   const check = checkerFor(request)
   const stated = valuesOf(check, fields.settings, flags, warnings)
   const settings = withHold(stated, params.hold_for(request), host.broker.clock.wallMs())

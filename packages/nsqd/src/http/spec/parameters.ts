@@ -328,3 +328,9 @@ export const filterPreview = {
     'With `dry_run` and `channel`: count the waiting messages that the given `filter` would skip; needs the feature `filter`. With `dry_run` and `with_channels`: count all that the change would discard; needs the feature `preview_settings`. Trying a filter on messages needs `subscribe_only` for its channel.',
   ),
 }
+
+export const discardConsent = {
+  discard: flag(
+    'Apply the settings even if they discard stored messages, dead letters or records. Without it, such a request fails with `WOULD_DISCARD`, also as a dry run. Needs the feature `discard`.',
+  ),
+}

@@ -3,6 +3,7 @@
 import {
   type KeptId,
   locateMessage,
+  precedesChannel,
   readContent,
   type Steps,
   type Topic,
@@ -59,7 +60,15 @@ export function* statusOf(
   const channels: Status['channels'][number][] = []
   let hasFinished = false
   for (const channel of names) {
-    const found = located?.channels.get(channel)
+    const known = located?.channels.get(channel)
+    // A queue whose channel was deleted and declared again has not run its predecessor's jobs.
+    const isEarlier =
+      known?.state === 'finished' &&
+      only !== undefined &&
+      topic.settings.isDeclared &&
+      topic.settings.declaredFor(only) !== undefined &&
+      precedesChannel(topic, id!, only)
+    const found = isEarlier ? undefined : known
     const mayHaveEnded = found === undefined || found.state === 'finished'
     // A rerun in another channel may hold the publish id, and must not hide this channel's job.
     const isForAnother = only !== undefined && publishId !== undefined && located && !found
@@ -76,6 +85,7 @@ export function* statusOf(
     // Only the dead letter's headers have the time and the stack of this channel's failure.
     if (only !== undefined && end?.view.state === 'dead') message = end.message
     const view = end?.view ?? (found && viewOf(host, found, content?.publishedMs))
+    if (view === undefined && isEarlier) return undefined
     if (view === undefined) continue
     channels.push({ channel, view })
     hasFinished ||= view.state === 'finished'

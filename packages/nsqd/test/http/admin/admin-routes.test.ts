@@ -226,6 +226,8 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'own_run_time',
       'if_standalone',
       'preview_settings',
+      'discard',
+      'delete_queue',
       'replace_existing',
       'announces_drain',
       'durability',

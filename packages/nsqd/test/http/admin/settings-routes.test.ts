@@ -33,7 +33,7 @@ void test('settings are set, shown with their source, and removed', async (t) =>
     channels: {},
     warnings: [],
   }
-  assert.deepEqual(summary((await put(nsqd, PATH, {}))[1]), expected)
+  assert.deepEqual(summary((await put(nsqd, PATH, {}))[1]), { ...expected, created: true })
   await post(nsqd, '/channel/create?topic=t&channel=c')
   const [, channelResponse] = await put(nsqd, `${PATH}&channel=c`, { 'max-depth': '1024MB' })
   assert.deepEqual(summary(channelResponse), {

@@ -36,6 +36,7 @@ const VALUES: Record<string, string> = {
   job_name: 'a',
   why: 'rejected',
   dry_run: 'false',
+  discard: 'false',
   preview: 'false',
   cluster: 'false',
   request_id: 'r',
@@ -102,6 +103,8 @@ test('every declared parameter is read through its parser in the table', async (
       if (name === 'unlisted') query.delete('channel')
       // A position belongs to one node, unless the topic is partitioned.
       if (name === 'cluster' || name === 'request_id') query.delete('from')
+      // With a position, the request says itself which messages the channel gets.
+      if (name === 'discard') query.delete('from')
       if (name === 'cluster' && route.path === '/channel/seek') continue
       const parse = t.mock.method(parameter, 'parse', () => {
         throw HttpError.withoutCode(418, name)

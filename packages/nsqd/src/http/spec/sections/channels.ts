@@ -2,7 +2,14 @@
 
 import type { Section } from '../endpoint.ts'
 import { duration, flag, matching, textIfAny, yesOrNo } from '../parameter.ts'
-import { dryRun, except, inCluster, position, requiredPosition } from '../parameters.ts'
+import {
+  discardConsent,
+  dryRun,
+  except,
+  inCluster,
+  position,
+  requiredPosition,
+} from '../parameters.ts'
 import {
   discarding,
   FOR_QUEUES,
@@ -33,7 +40,7 @@ export const CHANNELS = {
   'POST /channel/create': {
     summary: 'Create a channel',
     notes:
-      'An existing channel is not moved, and the response is then empty. Unless the topic is partitioned, `from` creates the channel on this node only, whatever `cluster` says.',
+      'An existing channel is not moved, and the response is then empty. `discard` concerns the limits of `with=settings` without `from`, which apply to the messages that have waited for a first channel. Unless the topic is partitioned, `from` creates the channel on this node only, whatever `cluster` says.',
     ...positioning,
     permission: 'subscribe',
     optional: {
@@ -46,6 +53,7 @@ export const CHANNELS = {
         /^(settings|declaration)$/,
         'settings or declaration',
       ),
+      ...discardConsent,
       events: flag('With `with=declaration`: as for `PUT /channel/declare`.'),
     },
     declaresWith: 'with',
@@ -55,14 +63,14 @@ export const CHANNELS = {
     errors: {
       ...positioning.errors,
       400: 'CHANNEL_FULL INVALID_SETTING',
-      409: 'SETTINGS_DAMAGED CHANNEL_STARTED_LATER',
+      409: 'SETTINGS_DAMAGED CHANNEL_STARTED_LATER WOULD_DISCARD',
     },
     returnsWith: ['from', 'Position'],
   },
   'PUT /channel/declare': {
     summary: 'Declare a channel with its settings and schedules',
     notes:
-      'Applications call this at every start. It creates the topic and the channel, and writes only the values that differ; with replication it writes them to the catalog. A value that an operator has set, by a request or in the configuration file, is kept and named in `warnings` until the operator unsets it. Of two values of `hold_until`, the later time wins, whoever has set it. A schedule that an operator has edited is also kept and named there. A declaration does not change pauses, or the partition count of a partitioned topic. If two declarations conflict, the one with the higher `version` wins, also if they are of different channels. With equal versions the later one wins, and `warnings` names what it has changed. With `--http-auth`, creating the channel also needs `subscribe_only` for it, unless it is the first channel of the topic.',
+      'Applications call this at every start. It creates the topic and the channel, and writes only the values that differ; with replication it writes them to the catalog. A value that an operator has set, by a request or in the configuration file, is kept and named in `warnings` until the operator unsets it. Of two values of `hold_until`, the later time wins, whoever has set it. A schedule that an operator has edited is also kept and named there. A declaration does not change pauses, or the partition count of a partitioned topic. If two declarations conflict, the one with the higher `version` wins, also if they are of different channels. With equal versions the later one wins, and `warnings` names what it has changed. A value that would discard stored data needs a higher `version` than the channel has had; otherwise it is left out, and named in `warnings`. With `--http-auth`, creating the channel also needs `subscribe_only` for it, unless it is the first channel of the topic.',
     permission: 'declare',
     isForEvents: true,
     required: topicAndChannel,
@@ -101,6 +109,8 @@ export const CHANNELS = {
   },
   'POST /channel/delete': {
     summary: 'Delete a channel',
+    notes:
+      "A queue's channel is deleted with its dead jobs, records and declared schedules, which a dry run counts.",
     ...onChannel,
     ...discarding,
     errors: { ...onChannel.errors, ...PROTECTED },

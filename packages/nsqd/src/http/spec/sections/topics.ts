@@ -7,6 +7,7 @@ import { count, flag } from '../parameter.ts'
 import {
   anyTopic,
   channel,
+  discardConsent,
   filterPreview,
   inCluster,
   LIST_LIMIT,
@@ -47,7 +48,7 @@ export const TOPICS = {
   'POST /topic/delete': {
     summary: 'Delete a topic with its channels',
     notes:
-      'With gossip, deleting an unknown topic or channel succeeds. A node that is tombstoned for a partitioned topic deletes nothing and hands its partitions over, unless the request has `cluster=true`. A node that cannot tell whether it is tombstoned responds with 503 and changes nothing. To avoid that, state the intent with `cluster=true` or `tombstone=true`.',
+      "A queue's topic is deleted with its dead jobs, records and named schedules, which a dry run counts. With gossip, deleting an unknown topic or channel succeeds. A node that is tombstoned for a partitioned topic deletes nothing and hands its partitions over, unless the request has `cluster=true`. A node that cannot tell whether it is tombstoned responds with 503 and changes nothing. To avoid that, state the intent with `cluster=true` or `tombstone=true`.",
     ...onTopic,
     required: { topic: anyTopic },
     ...discarding,
@@ -98,7 +99,7 @@ export const TOPICS = {
   },
   'PUT /topic/settings': {
     summary: 'Change the settings of a topic or channel',
-    notes: 'Without `channel`, creates the topic if necessary.',
+    notes: 'Without `channel`, creates the topic if necessary, and then responds with `created`.',
     ...onTopic,
     permission: 'declare',
     optional: {
@@ -107,6 +108,7 @@ export const TOPICS = {
       dry_run: flag(
         'Check that this node accepts the values, and return the unchanged settings. The catalog may still refuse them. Needs the feature `settings_dry_run`.',
       ),
+      ...discardConsent,
       ...filterPreview,
       with_channels: flag(
         'Without `channel`: the body also has `channels`, with the settings of each by its name. The missing ones are created in the same step, so no client finds a new topic without them. Needs `subscribe_only` for them, and the feature `create_with`.',
@@ -122,7 +124,7 @@ export const TOPICS = {
     errors: {
       400: 'INVALID_SETTING',
       ...NO_CHANNEL,
-      409: 'SETTINGS_DAMAGED PARTITIONS_UNCHANGED TOPIC_PROTECTED',
+      409: 'SETTINGS_DAMAGED PARTITIONS_UNCHANGED TOPIC_PROTECTED WOULD_DISCARD',
       503: 'NOT_REPLICATED EXITING',
     },
   },
@@ -172,7 +174,7 @@ export const TOPICS = {
     summary:
       "Store another node's overrides, so that they apply from the topic's first message on this node",
     notes:
-      'Creates the topic [unlisted](settings.md#in-a-cluster) if necessary. The request never replaces newer overrides, or the overrides of a listed topic.',
+      'Creates the topic [unlisted](settings.md#in-a-cluster) if necessary. The request never replaces newer overrides, or the overrides of a listed topic, and never discards stored messages.',
     permission: 'declare',
     required: { topic },
     refuses: 'all',

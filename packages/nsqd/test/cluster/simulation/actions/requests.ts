@@ -54,7 +54,7 @@ export const repeatRequest: Action = (cluster, node, ms) => {
   const [target, options] = random.pick<[string, RequestOptions?]>([
     [`/channel/create?${channel}&from=end&${id}`],
     [`/channel/unpause?${channel}&${id}`],
-    [`/topic/settings?${id}`, { settings: { retain_for: '1m' } }],
+    [`/topic/settings?discard=true&${id}`, { settings: { retain_for: '1m' } }],
     [`/topic/settings?max_pause=${ms}ms&${id}`, { settings: { partitions: random.between(1, 4) } }],
   ])
   const repeat = async () => {
