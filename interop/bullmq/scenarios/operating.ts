@@ -308,7 +308,7 @@ export const OPERATING: readonly Scenario[] = [
   },
   {
     row: '`obliterate`',
-    says: 'Dead jobs stay',
+    says: 'deletes the dead jobs',
     options: { attempts: 1 },
     async play(side) {
       await side.add('bad')
@@ -327,12 +327,11 @@ export const OPERATING: readonly Scenario[] = [
       })
       return side.counts()
     },
-    bullmq: { waiting: 0, delayed: 0, running: 0, dead: 0 },
-    tsq: { waiting: 0, delayed: 0, running: 0, dead: 1 },
+    both: { waiting: 0, delayed: 0, running: 0, dead: 0 },
   },
   {
     row: '`obliterate`',
-    says: 'finished ones until `keepFinished` ends',
+    says: 'the finished jobs',
     options: { keepFinished: '1h' },
     async play(side) {
       await side.add('a')
@@ -352,8 +351,7 @@ export const OPERATING: readonly Scenario[] = [
       await side.pass(2 * HOUR_MS)
       return [...atOnce, ...(await statesOf(side, ['a']))]
     },
-    bullmq: ['none', 'none'],
-    tsq: ['finished', 'none'],
+    both: ['none', 'none'],
   },
   {
     row: '`defaultJobOptions`',
