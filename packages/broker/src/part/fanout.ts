@@ -42,10 +42,12 @@ export class Fanout {
   readonly #part: FanoutPart
   readonly #limits: { readonly memQueueSize: number }
   /**
-   * In a partition: the deferred messages that are committed, but have not reached the replica
-   * stream yet.
+   * In a partition, or behind a held message: the deferred messages that are committed, but cannot
+   * be released yet.
    */
   #unreplicated: Deferred[] = []
+  /** The messages that are released only once they are acknowledged, ascending. See {@link hold}. */
+  readonly #held: number[] = []
   /** In a partition: the latest job with children that was committed. */
   #lastParent = 0
   #failedSequence = Infinity
@@ -73,11 +75,14 @@ export class Fanout {
 
   /**
    * Messages below this sequence number may be released. They are committed, and in a partition
-   * also replicated. No child is among them unless its parent is.
+   * also replicated. None is held, and no child is among them unless its parent is.
    */
   get endSequence(): number {
     const { log, traits } = this.#part
-    if (!traits.releasesAfterReplication) return log.committedSequence
+    if (!traits.releasesAfterReplication) {
+      if (this.#held.length === 0) return log.committedSequence
+      return Math.max(Math.min(this.#held[0]!, log.committedSequence), this.releasedSequence)
+    }
     const end = Math.min(log.ackedSequence, log.committedSequence, this.#failedSequence)
     if (this.#lastParent < end) return end
     const [parent = end, dueMs = 0] =
@@ -87,20 +92,42 @@ export class Fanout {
 
   /** Handles `count` newly committed messages, of which some may be deferred. */
   committed(count: number, deferred: readonly Deferred[]): void {
-    if (!this.#part.traits.releasesAfterReplication) return this.#release(count, deferred)
+    if (!this.#part.traits.releasesAfterReplication) {
+      if (this.#held.length === 0) return this.#release(count, deferred)
+      this.#unreplicated = this.#unreplicated.concat(deferred)
+      return this.releaseAcked()
+    }
     for (const one of deferred) {
       this.#unreplicated.push(one)
       if (isParentTime(one[1])) this.#lastParent = one[0]
     }
   }
 
-  /** Releases a partition's messages that have now reached the replica stream. */
-  replicated(): void {
+  /**
+   * Withholds an uncommitted message, and all later ones, until it is acknowledged or has failed. A
+   * schedule's message needs that: if a power cut took it after its delivery, its due time would get a
+   * second message with another id. A partition treats every message like this.
+   */
+  hold(sequence: number): void {
+    if (!this.#part.traits.releasesAfterReplication) this.#held.push(sequence)
+  }
+
+  /** Releases the messages that were waiting for an acknowledgement, and now have it. */
+  acked(): void {
+    if (!this.#part.traits.releasesAfterReplication && this.#held.length === 0) return
+    this.releaseAcked()
+    this.limitUnreleased()
+  }
+
+  /** Like {@link acked}, without applying `max_depth`. */
+  releaseAcked(): void {
+    const { ackedSequence } = this.#part.log
+    const pending = this.#held.findIndex((sequence) => sequence >= ackedSequence)
+    this.#held.splice(0, pending === -1 ? Infinity : pending)
     const end = this.endSequence
     const waiting = this.#unreplicated.findIndex(([sequence]) => sequence >= end)
     const deferred = this.#unreplicated.splice(0, waiting === -1 ? Infinity : waiting)
     this.#release(this.#part.log.countBetween(this.releasedSequence, end), deferred)
-    this.limitUnreleased()
   }
 
   /**

@@ -449,7 +449,10 @@ export class Intake extends Appender {
   publishRun(job: Buffer): void {
     const duplicates = this.#duplicates
     const missingCount = duplicates?.missingCount ?? 0
+    const { log, fanout } = this.#topic
+    const sequence = log.endSequence
     this.publishWithHeaders(job, 0, job.length, 0)
+    if (log.endSequence > sequence) fanout.hold(sequence)
     if (duplicates !== undefined) duplicates.missingCount = missingCount
   }
 
@@ -549,6 +552,7 @@ export class Intake extends Appender {
       saver.saveState()
       throw error
     }
+    this.#topic.fanout.hold(sequence)
     const body = hasHeaders ? HEADERS_LENGTH_BYTES + message.readUInt16BE(0) : 0
     if (hasHeaders && isSet(REUSE, message, HEADERS_LENGTH_BYTES, body)) {
       // The message takes over its `##id` from any earlier message, just as it would when a restart

@@ -332,7 +332,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   #acked(): void {
-    if (this.traits.releasesAfterReplication && !this.isExiting) this.fanout.replicated()
+    if (!this.isExiting) this.fanout.acked()
     this.intake.tracked?.acked()
     this.intake.wakeWaiters()
   }

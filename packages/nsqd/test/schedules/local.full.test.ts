@@ -34,6 +34,8 @@ class Node {
   readonly broker: MemoryBroker
   /** Called before every call to the file system. */
   onCall = (): void => undefined
+  /** Called before every callback of the clock, such as the end of a sync. */
+  onStep = (): void => undefined
   schedules!: Schedules
   readonly #service: ScheduleService
 
@@ -78,6 +80,7 @@ class Node {
     const endMs = clock.now() + ms
     for (;;) {
       await new Promise((resolve) => process.nextTick(resolve))
+      this.onStep()
       if (clock.isBusy) clock.step()
       else if (clock.nextMs <= endMs) clock.advance(Math.max(clock.nextMs - clock.now(), 0))
       else break
@@ -128,6 +131,29 @@ for (const ackAfter of ['memory', 'write', 'fsync'] as const) {
     }
   })
 }
+
+test('a power cut at any call to the disk takes no message that a consumer has seen', async () => {
+  const node = await Node.start(undefined, undefined, { ackAfter: 'fsync' })
+  const consumer = node.broker.consume()
+  await node.set({ every: '1m' })
+  const seen: string[] = []
+  const cuts: [MemoryFiles, string[]][] = []
+  const cut = (): void => {
+    seen.push(...consumer.take().map(({ id }) => id))
+    cuts.push([node.disk.afterPowerCut(HARSHEST_CUT), [...seen]])
+  }
+  node.onCall = cut
+  node.onStep = cut
+  await node.pass(MINUTE_MS + 10)
+  assert.equal(seen.length, 1)
+  for (const [i, [disk, before]] of cuts.entries()) {
+    const next = await Node.start(disk, node.clock.wallMs(), { ackAfter: 'fsync' })
+    const again = next.broker.consume()
+    await next.pass(1_000)
+    const ids = new Set([...before, ...again.take().map(({ id }) => id)])
+    assert.equal(ids.size, 1, `cut ${i}`)
+  }
+})
 
 test('a message that the disk refuses is published once it has room', async () => {
   const node = await Node.start()

@@ -269,7 +269,7 @@ test('a delayed publish waits for earlier messages that are not replicated yet',
   broker.advance(200)
   assert.equal(received(broker, consumer), '')
   replicated = log.endSequence
-  fanout.replicated()
+  fanout.releaseAcked()
   assert.equal(received(broker, consumer), 'x1')
   finish(consumer, 'x1')
   assert.equal(received(broker, consumer), 'x2')

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { inputOutput, noSpace } from '@tsq/broker/testing'
+import { HARSHEST_CUT, inputOutput, noSpace } from '@tsq/broker/testing'
 import { SEED } from '@tsq/testing'
 
+import { SimulatedApi } from '../../support/simulated-api.ts'
 import { statsOf } from '../../support/status.ts'
 import { EVERY_SECOND, LoneQueue, QUEUE, YEARLY } from './lone-queue.ts'
 
@@ -391,4 +392,45 @@ test('setting a schedule again restarts it after a clock was ahead', async () =>
   assert.equal(await queue.set('a', EVERY_SECOND), 'replaced')
   await queue.timeline.pass(2_000)
   assert.equal(queue.take().length, 2)
+})
+
+test('a job waits for its sync, so a power cut leaves its due time one id', async () => {
+  const queue = await LoneQueue.start(SEED)
+  await queue.set('s', { every: '1h', body: '{{due_ms}}' })
+  await queue.timeline.pass(5_000)
+  assert.deepEqual(queue.take(), [])
+  const stuck: (() => void)[] = []
+  queue.files.delay = (finish) => void stuck.push(finish)
+  await queue.timeline.pass(HOUR_MS)
+  assert.ok(stuck.length > 0, 'no sync has begun')
+  const before = queue.take()
+  await queue.open(queue.files.afterPowerCut(HARSHEST_CUT))
+  const after = queue.take()
+  await queue.timeline.pass(2_000)
+  const ids = [...before, ...after, ...queue.take()].map(({ id }) => id)
+  assert.equal(new Set(ids).size, 1, ids.join())
+})
+
+test('messages behind a job that waits for its sync follow it, and keep their delays', async () => {
+  const queue = await LoneQueue.start(SEED)
+  await queue.set('s', { every: '1h', body: 'run' })
+  await queue.timeline.pass(5_000)
+  assert.deepEqual(queue.take(), [])
+  const stuck: (() => void)[] = []
+  const { delay } = queue.files
+  queue.files.delay = (finish) => void stuck.push(finish)
+  await queue.timeline.pass(HOUR_MS)
+  const api = new SimulatedApi(queue.node)
+  const added = Promise.all([
+    api.request('POST', '/pub?topic=q&defer=60000', 'delayed'),
+    api.request('POST', '/pub?topic=q', 'plain'),
+  ])
+  await queue.timeline.pass(100)
+  assert.deepEqual(bodiesOf(queue), [])
+  queue.files.delay = delay
+  for (const finish of stuck) finish()
+  await queue.timeline.wait(added)
+  assert.deepEqual(bodiesOf(queue), ['run', 'plain'])
+  await queue.timeline.pass(61_000)
+  assert.deepEqual(bodiesOf(queue), ['delayed'])
 })
