@@ -35,6 +35,8 @@ import {
 } from '@tsq/daemon/command'
 import { withLimitHint } from '@tsq/protocol'
 
+import { publishPipelined } from './pipeline.ts'
+
 const LIMIT_MS = 3_000
 /** The shortest time to live that nsqd accepts. */
 const MIN_TTL_MS = 10
@@ -219,18 +221,14 @@ async function publish(
   await using producer = new Producer({ nsqd, ...login, ...limits })
   // Failures are reported by the publish itself.
   producer.on('error', () => {})
-  for (const [done, body] of bodies.entries()) {
-    await producer.publish(topic, body, options).catch((cause: Error) => {
-      const reason = cause instanceof ServerError ? withLimitHint(cause.message) : cause.message
-      if (done > 0) {
-        const progress = `the first ${done} of ${bodies.length} messages were published`
-        throw new Error(`${reason}; ${progress}`, { cause })
-      }
-      if (cause instanceof HandshakeError && cause.code === 'ERR_AUTH_REQUIRED')
-        throw new Error(`${nsqd} requires a secret; use --nsqd-secret-file`, { cause })
-      if (cause instanceof ServerError) throw new Error(reason, { cause })
-      if (!(cause instanceof QueueTimeoutError)) throw cause
-      throw new Error(`${cause.message}; is an nsqd running there? "tsq up" starts one`, { cause })
-    })
-  }
+  const failure = await publishPipelined(bodies, (body) => producer.publish(topic, body, options))
+  if (failure === undefined) return
+  const { cause, progress } = failure
+  const reason = cause instanceof ServerError ? withLimitHint(cause.message) : cause.message
+  if (progress !== undefined) throw new Error(`${reason}; ${progress}`, { cause })
+  if (cause instanceof HandshakeError && cause.code === 'ERR_AUTH_REQUIRED')
+    throw new Error(`${nsqd} requires a secret; use --nsqd-secret-file`, { cause })
+  if (cause instanceof ServerError) throw new Error(reason, { cause })
+  if (!(cause instanceof QueueTimeoutError)) throw cause
+  throw new Error(`${cause.message}; is an nsqd running there? "tsq up" starts one`, { cause })
 }
