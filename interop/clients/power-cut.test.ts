@@ -1,7 +1,7 @@
 // A real file system loses its power under an nsqd that was started without any flag about syncing.
 
 import assert from 'node:assert/strict'
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { LoopDisk, NsqdProcess, scriptOf, TempFolder } from '@tsq/testing'
@@ -68,4 +68,26 @@ test('a bare nsqd keeps what it has confirmed to tsq pub', { skip }, async () =>
 
 test('a bare nsqd keeps what it has confirmed over HTTP', { skip }, async () => {
   assert.equal(await depthAfterCut((nsqd) => nsqd.publish('orders', ...BODIES)), BODIES.length)
+})
+
+test('what nsq_to_nsq has finished at its source is safe on a bare nsqd', { skip }, async () => {
+  await using source = await NsqdProcess.start({ killsOnDispose: true })
+  await source.createTopic('orders', 'relay')
+  await source.postOk('/mpub?topic=orders', BODIES.join('\n'))
+  const depth = await depthAfterCut(async ({ tcpAddress }) => {
+    using relay = spawn(
+      process.execPath,
+      [
+        scriptOf('nsq_to_nsq'),
+        '--topic=orders',
+        '--channel=relay',
+        `--nsqd-tcp-address=${source.tcpAddress}`,
+        `--destination-nsqd-tcp-address=${tcpAddress}`,
+      ],
+      { stdio: 'ignore' },
+    )
+    await source.drained('orders', 'relay', 60_000)
+    assert.equal(relay.exitCode, null)
+  })
+  assert.equal(depth, BODIES.length)
 })

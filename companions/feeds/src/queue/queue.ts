@@ -59,7 +59,13 @@ export class Queue implements AsyncDisposable {
     const { nsqd, login, logger } = options
     this.#options = options
     const common = { ...RECONNECTING, ...login, logger }
-    this.#producer = new ProducerPool({ ...common, nsqd, queueTimeoutMs: NSQD_TIMEOUT_MS })
+    // Durable, so that the topics are synced even on a node that syncs no others.
+    this.#producer = new ProducerPool({
+      ...common,
+      nsqd,
+      durable: true,
+      queueTimeoutMs: NSQD_TIMEOUT_MS,
+    })
     this.#probers = (nsqd.length === 1 ? [] : nsqd).map(
       (one) => new Producer({ ...common, nsqd: one, queueTimeoutMs: PROBE_NSQD_TIMEOUT_MS }),
     )

@@ -98,7 +98,7 @@ export class Recovery {
     const topic = commandTopic(topicPrefix)
     const channel = `recovery-${randomUUID()}#ephemeral`
     const common = { ...RECONNECTING, nsqd, ...login, logger }
-    await using producer = new Producer(common)
+    await using producer = new Producer({ ...common, durable: true })
     await using consumer = new Consumer({ ...common, topic, channel, from, maxInFlight: IN_FLIGHT })
     let activeMs = Infinity
     let publishing = 0
