@@ -99,7 +99,10 @@ async function measure(contender: Contender, work: Work, tools: Tools): Promise<
   using folder = new TempFolder('defaults')
   const [port, httpPort] = [await findFreePort(), await findFreePort()]
   const target = { tcp: `127.0.0.1:${port}`, http: `127.0.0.1:${httpPort}`, folder: folder.path }
-  const replication = nats === undefined ? [] : [`--replicate-to=${nats.urls.join(',')}`]
+  const replication =
+    nats === undefined
+      ? []
+      : [`--replicate-to=${nats.urls.join(',')}`, `--replicate-monitor=${nats.monitors.join()}`]
   const server = await Server.start([...contender.command(target), ...replication], port)
   try {
     const seconds = Number(given.seconds)

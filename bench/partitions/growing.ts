@@ -99,6 +99,7 @@ async function measure(jobs: number): Promise<string[]> {
       flags: [
         `--node-id=${id}`,
         `--replicate-to=${nats.urls.join()}`,
+        `--replicate-monitor=${nats.monitors.join()}`,
         '--replicate-standby',
         `--gossip-address=${id === 2 ? seed : '127.0.0.1:0'}`,
         `--gossip-join=${seed}`,

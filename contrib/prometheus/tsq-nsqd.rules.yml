@@ -424,7 +424,7 @@ groups:
           min by (job, topic, reason) (nsqd_topic_last_refusal_age_seconds{reason=~"max_depth|other"}) < 60
           or (min by (job, reason) (nsqd_topic_last_refusal_age_seconds{reason=~"disk|replication"}) < 15
           unless on (job) ALERTS{alertname=~"NsqdCannotWrite|NsqdPartitionsMissing"}
-          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"})
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdNatsNotSyncing|NsqdPartitionWithoutLeader|NsqdPartitionStalled"})
         for: 1m
         labels: { severity: critical }
         annotations:

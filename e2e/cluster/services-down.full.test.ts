@@ -70,6 +70,7 @@ function nsqd(down: string, dataPath: string, quorumTimeout = '10s'): string[] {
     `--statsd-address=${down}`,
     '--statsd-interval=1s',
     `--replicate-to=nats://${down}`,
+    '--replicate-assume-synced',
     `--quorum-timeout=${quorumTimeout}`,
     ...gossip(down),
   ]

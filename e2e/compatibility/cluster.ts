@@ -56,7 +56,12 @@ function startNode(
   nodeFlags: readonly string[] = [],
 ): Promise<DaemonProcess> {
   mkdirSync(dataPath, { recursive: true })
-  const all = ['--broadcast-address=127.0.0.1', natsFlag(nats), ...flags]
+  const all = [
+    '--broadcast-address=127.0.0.1',
+    natsFlag(nats),
+    `--replicate-monitor=${nats.monitors.join()}`,
+    ...flags,
+  ]
   return startNsqd(checkout, dataPath, all, nodeFlags)
 }
 

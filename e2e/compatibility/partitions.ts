@@ -49,6 +49,7 @@ export function startNode(
   return startNsqd(checkout, dataPath, [
     '--broadcast-address=127.0.0.1',
     `--replicate-to=${nats.urls.join(',')}`,
+    `--replicate-monitor=${nats.monitors.join()}`,
   ])
 }
 

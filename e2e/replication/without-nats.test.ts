@@ -50,7 +50,12 @@ test('without --replicate-to an nsqd runs without the NATS client and the cluste
 
 test('with --replicate-to it names the package to install', async () => {
   using folder = new TempFolder('without-nats')
-  await using nsqd = startWithout(/@nats-io\//, folder.path, '--replicate-to=nats://127.0.0.1:1')
+  await using nsqd = startWithout(
+    /@nats-io\//,
+    folder.path,
+    '--replicate-to=nats://127.0.0.1:1',
+    '--replicate-assume-synced',
+  )
   assert.equal((await nsqd.ended).code, 1)
   const manifest = readFileSync(path.join(packages, 'cluster/package.json'), 'utf8')
   const { dependencies } = JSON.parse(manifest) as { dependencies: Record<string, string> }

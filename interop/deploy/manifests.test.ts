@@ -136,12 +136,24 @@ test(
   },
 )
 
+test('an existing NATS needs its monitoring ports, or somebody who vouches', withHelm, () => {
+  const using = (values: string): string =>
+    renderYaml('tsq', REPLICATED, `--set=replication.servers={nats://a},${values}`)
+  for (const values of ['replication.assumeSynced=false', 'replication.monitors={a:8222}'])
+    assert.throws(() => using(values), /must have sync_interval: always/)
+  const monitored = using('replication.monitors={a:8222,b:8222,c:8222}')
+  assert.match(monitored, /--replicate-monitor=a:8222,b:8222,c:8222/)
+  assert.doesNotMatch(monitored, /assume-synced/)
+  assert.match(using('replication.assumeSynced=true'), /- --replicate-assume-synced$/m)
+  assert.match(using('nsqd.extraArgs={--replicate-assume-synced}'), /--replicate-assume-synced/)
+})
+
 test(
   'with an existing NATS, the chart runs no servers and nsqd accepts its flags',
   withHelm,
   () => {
     const login = '--replicate-credentials=/etc/tsq/secrets/nats/user.creds'
-    const values = `--set=replication.servers={tls://a:4222,tls://b:4222},nsqd.secrets={nats},nsqd.extraArgs={${login}}`
+    const values = `--set=replication.servers={tls://a:4222,tls://b:4222},replication.assumeSynced=true,nsqd.secrets={nats},nsqd.extraArgs={${login}}`
     const resources = render('tsq', REPLICATED, values)
     assert.match(JSON.stringify(resources), /"mountPath":"\/etc\/tsq\/secrets\/nats"/)
     const containers = resources.flatMap(({ spec }) => spec?.template?.spec.containers ?? [])

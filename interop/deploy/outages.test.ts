@@ -73,7 +73,10 @@ test('an upgrade waits only for NATS servers that the chart runs', withHelm, () 
     ...[0, 1, 2].map((i) => `tsq-nats-${i}.${domain}:8222`),
   ])
   assert.equal(upgradeHook(), undefined)
-  assert.equal(upgradeHook(REPLICATED, '--set=replication.servers={nats://a}'), undefined)
+  assert.equal(
+    upgradeHook(REPLICATED, '--set=replication.servers={nats://a},replication.assumeSynced=true'),
+    undefined,
+  )
 })
 
 test(

@@ -22,7 +22,10 @@ test('status names a frozen NATS server, and an outage of NATS turns no consumer
   if (program === undefined) return
   await using nats = await NatsCluster.start(program)
   const start = (id: number) =>
-    startNsqd({ binary: 'ours', flags: [`--node-id=${id}`, `--replicate-to=${nats.urls.join()}`] })
+    startNsqd({
+      binary: 'ours',
+      flags: [`--node-id=${id}`, `--replicate-to=${nats.urls.join()}`, '--replicate-assume-synced'],
+    })
   await using first = await start(1)
   await using second = await start(2)
   const settings = JSON.stringify({ partitions: 2, order_by: 'json:/k' })

@@ -50,6 +50,7 @@ async function startCluster(t: TestContext, nats: NatsCluster, mode: (typeof MOD
       nodeId,
       dataPath: mkdirSync(folder.at(String(nodeId)), { recursive: true })!,
       replicateTo: nats.urls.join(','),
+      replicateAssumeSynced: true,
       clusterName: mode,
       quorumTimeoutMs: 60_000,
       nsqlookupdTcpAddresses: lookupd ? [lookupd.tcpAddress] : [],

@@ -26,6 +26,7 @@ test("a copy of a partitioned topic's channel has its backlog and settings on ev
       nodeId,
       dataPath: mkdirSync(folder.at(String(nodeId)), { recursive: true })!,
       replicateTo: nats.urls.join(','),
+      replicateAssumeSynced: true,
       quorumTimeoutMs: 60_000,
     })
     nodes.push(node)

@@ -37,6 +37,7 @@ test('the catalog and partitioned topics', async (t) => {
       httpAddress: '127.0.0.1:0',
       broadcastAddress: '127.0.0.1',
       replicateTo: nats.urls.join(','),
+      replicateAssumeSynced: true,
       quorumTimeoutMs: 60_000,
     })
     nodes.set(nodeId, node)

@@ -39,6 +39,7 @@ test('ids and order hold across the cluster, through the loss of a node', async 
         `--node-id=${id}`,
         '--broadcast-address=127.0.0.1',
         `--replicate-to=${nats.urls.join()}`,
+        '--replicate-assume-synced',
         `--gossip-key-file=${gossipKeyFile()}`,
         ...(id === 1
           ? [`--gossip-address=${seed}`]

@@ -137,6 +137,7 @@ function commandOf([program = '', ...flags]: readonly string[]): string[] {
   mkdirSync(dataPath)
   const own =
     { nsqd: [...LISTENING, `--data-path=${dataPath}`], nsqlookupd: LISTENING }[program] ?? []
+  const replicates = flags.some((flag) => flag.startsWith('--replicate-to='))
   return [
     process.execPath,
     TSQ,
@@ -144,6 +145,7 @@ function commandOf([program = '', ...flags]: readonly string[]): string[] {
     '--http-address=127.0.0.1:0',
     '--log-level=debug',
     ...own,
+    ...(replicates ? ['--replicate-assume-synced'] : []),
     ...flags,
   ]
 }

@@ -38,7 +38,13 @@ async function startNode(options: Partial<NsqdOptions>): Promise<Node> {
     broadcastAddress: '127.0.0.1',
   }
   const nsqd = await Nsqd.start(
-    { ...local, dataPath: folder.path, quorumTimeoutMs: 10_000, ...options },
+    {
+      ...local,
+      dataPath: folder.path,
+      quorumTimeoutMs: 10_000,
+      replicateAssumeSynced: true,
+      ...options,
+    },
     logger,
   )
   return {

@@ -26,6 +26,7 @@ for (const [outage, count, fail] of [
       '--tcp-address=127.0.0.1:0',
       '--http-address=127.0.0.1:0',
       `--replicate-to=${nats.urls.join()}`,
+      '--replicate-assume-synced',
       '--quorum-timeout=2m',
     ])
     await nsqd.listening()

@@ -53,6 +53,7 @@ suite('a full NATS refuses publishes, says why, and recovers once they are consu
         '--tcp-address=127.0.0.1:0',
         '--http-address=127.0.0.1:0',
         `--replicate-to=${nats.urls.join(',')}`,
+        '--replicate-assume-synced',
         '--quorum-timeout=10s',
       ])
       await nsqd.listening()

@@ -67,6 +67,10 @@ replication:
   standby: true
   # URLs of an existing NATS cluster. If empty, the chart runs three servers.
   servers: []
+  # The monitoring addresses of all those servers. nsqd verifies there that they have sync_interval: always.
+  monitors: []
+  # Vouches for that setting instead, if the pods cannot reach the monitoring ports.
+  assumeSynced: false
 
 nats:
   image: docker.io/library/nats:2.15.3-alpine

@@ -39,7 +39,12 @@ export function startNode(
 ): Promise<DaemonProcess> {
   const dataPath = path.join(folder, `node-${id}`)
   mkdirSync(dataPath, { recursive: true })
-  const flags = [`--node-id=${id}`, '--broadcast-address=127.0.0.1', natsFlag(nats)]
+  const flags = [
+    `--node-id=${id}`,
+    '--broadcast-address=127.0.0.1',
+    natsFlag(nats),
+    `--replicate-monitor=${nats.monitors.join()}`,
+  ]
   return startNsqd(checkout, dataPath, flags, nodeFlags)
 }
 

@@ -14,7 +14,7 @@ test('the web UI shows the topics', async (_, release) => {
 
 test('the API server accepts the values for an existing NATS', async (_, release) => {
   const values = [
-    'replication.enabled=true,replication.servers={tls://nats:4222},nsqd.storageClass=fast',
+    'replication.enabled=true,replication.servers={tls://nats:4222},replication.assumeSynced=true,nsqd.storageClass=fast',
     'nsqd.secrets={nats,tls},nsqadmin.secrets={tls},image.pullSecrets={registry}',
   ]
   const created = await release.run(`

@@ -145,7 +145,9 @@ async function playCase(one: Case, drivers: ReadonlyMap<string, string[]>): Prom
   const shared: Shared = { folder, nodes, startMs: 0, cleanup: [], together: barrier(drivers.size) }
   try {
     for (const id of nats ? [1, 2, 3] : [1]) {
-      const flags = nats ? [`--node-id=${id}`, `--replicate-to=${nats.urls.join()}`] : []
+      const flags = nats
+        ? [`--node-id=${id}`, `--replicate-to=${nats.urls.join()}`, '--replicate-assume-synced']
+        : []
       const beganMs = performance.now()
       const node = await NsqdProcess.start({ flags, keepsPorts: true, killsOnDispose: true })
       shared.startMs = performance.now() - beganMs

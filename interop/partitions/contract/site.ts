@@ -45,7 +45,8 @@ export async function startSite(t: TestContext, natsServer?: string): Promise<Si
   const nodes: NsqdProcess[] = []
   for (const id of nats === undefined ? [1] : [1, 2, 3]) {
     const flags = [`--node-id=${id}`, '--http-auth', `--auth-users-file=${usersFile}`]
-    if (nats !== undefined) flags.push(`--replicate-to=${nats.urls.join()}`)
+    if (nats !== undefined)
+      flags.push(`--replicate-to=${nats.urls.join()}`, '--replicate-assume-synced')
     const node = keep(await NsqdProcess.start({ flags, killsOnDispose: true }))
     const isReady = async (): Promise<boolean> =>
       (await node.request('GET', '/ready')).status === 200

@@ -48,7 +48,12 @@ export type { StandbyState } from './partitions/shards/standby/standbys.ts'
 export type { StrandedCopies, StrandedCopy } from './partitions/shards/stranded/stranded-copies.ts'
 export type { Replication } from './replication.ts'
 export { explainMissingLibrary, natsOptionsOf } from './replication/connecting.ts'
-export { listOf, replicationOptions, replicationRules } from './replication/options.ts'
+export {
+  listOf,
+  replicationOptions,
+  replicationRules,
+  whySyncingIsUnknown,
+} from './replication/options.ts'
 export { replicationLines, replicationSnapshot } from './replication/stats.ts'
 export type { ReplicationView } from './replication/stats.ts'
 export { STRANDED_MARK } from './replication/stream/replica-streams.ts'

@@ -29,15 +29,21 @@ export async function replicationFor(
   logger: Logger,
 ): Promise<Replication | undefined> {
   if (options.replicateTo === '') return undefined
-  const [{ askOverHttp, Diagnoser, Replication: Started, TlsNetwork }, { connectNats }] =
-    await Promise.all([
-      import('@tsq/cluster/node'),
-      import('@tsq/cluster/nats').catch(explainMissingLibrary),
-    ])
+  const [
+    { askOverHttp, Diagnoser, Replication: Started, TlsNetwork },
+    { connectNats, SyncRecord },
+  ] = await Promise.all([
+    import('@tsq/cluster/node'),
+    import('@tsq/cluster/nats').catch(explainMissingLibrary),
+  ])
   const { dataPath, nodeId } = options
   const disk = new DiskSpace(dataPath)
   const files = new ReplicaFiles(dataPath)
   const identity = (): ReturnType<typeof identityOf> => identityOf(addresses())
+  const monitor = listOf(options.replicateMonitor)
+  const syncRecord = options.replicateAssumeSynced
+    ? undefined
+    : new SyncRecord(files, dataPath, [...listOf(options.replicateTo), ...monitor], logger)
   return new Started(options, {
     node: { nodeId, dataPath, identity },
     files,
@@ -54,7 +60,8 @@ export async function replicationFor(
       connectNats({
         ...natsOptionsOf(options),
         tls,
-        monitor: listOf(options.replicateMonitor),
+        monitor,
+        syncRecord,
         name: `nsqd ${addresses().tcp}`,
         logger,
         signal,

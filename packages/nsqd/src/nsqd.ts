@@ -1,5 +1,5 @@
 import { allParts, Broker, runningHandlers, TimeSlicer, waitOutGrace } from '@tsq/broker'
-import { type Replication, warnOfMissingPartitions } from '@tsq/cluster'
+import { type Replication, warnOfMissingPartitions, whySyncingIsUnknown } from '@tsq/cluster'
 import { gossipFor, type GossipMember } from '@tsq/gossip'
 import {
   ConnectionMemory,
@@ -130,6 +130,8 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     const logger = RecordingLogger.of(output)
     // 1. Read and check the configuration, before anything is changed.
     const options = withDefaults(nsqdOptions, given, nsqdRules)
+    const unknownSyncing = whySyncingIsUnknown(options)
+    if (unknownSyncing !== undefined) throw new StartupError(unknownSyncing)
     const tls = loadCertificates(options)
     const users = loadUsers(options, configFile)
     const configured = await readConfigured(options, logger)

@@ -8,6 +8,10 @@
 {{- $auth := .Values.auth | default dict -}}
 {{- $standby := dig "standby" true .Values.replication -}}
 {{- $config := .Values.nsqd.config | default "" -}}
+{{- $hasOwnMonitor := regexMatch `(?m)^\s*(--?)?replicate[-_](monitor|assume[-_]synced)\b` (append (.Values.nsqd.extraArgs | default list) $config | join "\n") -}}
+{{- if and .Values.replication.servers (lt (len (.Values.replication.monitors | default list)) 3) (not .Values.replication.assumeSynced) (not $hasOwnMonitor) }}
+{{- fail "replication.servers must have sync_interval: always. Name the monitoring ports of all servers in replication.monitors, so that nsqd can verify that, or vouch for it with replication.assumeSynced=true" }}
+{{- end -}}
 {{- if and $auth.users $auth.usersSecret }}
 {{- fail "set either auth.users or auth.usersSecret" }}
 {{- end -}}
@@ -89,6 +93,12 @@ spec:
             {{- end }}
             {{- if .Values.replication.servers }}
             - {{ printf "--replicate-to=%s" (join "," .Values.replication.servers) | quote }}
+            {{- with .Values.replication.monitors }}
+            - {{ printf "--replicate-monitor=%s" (join "," .) | quote }}
+            {{- end }}
+            {{- if .Values.replication.assumeSynced }}
+            - --replicate-assume-synced
+            {{- end }}
             # Other releases may use the same account.
             - --cluster-name={{ printf "%s_%s" .Release.Namespace .Release.Name | include "tsq.clusterName" }}
             {{- else }}

@@ -61,7 +61,7 @@ export function natsFindings(nodes: readonly NodeReport[]): Finding[] {
   if (unsynced.length > 0) {
     found.push(
       finding('NATS_NOT_SYNCING', {
-        cause: `NATS does not sync before it acknowledges on ${namesOf(unsynced)}, so a power cut can lose acknowledged messages.`,
+        cause: `NATS does not sync before it acknowledges on ${namesOf(unsynced)}, so a power cut can lose acknowledged messages. Nodes that monitor such a server refuse publishes.`,
         advice: 'sync',
       }),
     )

@@ -10,7 +10,7 @@ const LIBRARIES = '@nats-io/transport-node@3.5.0 @nats-io/jetstream@3.5.0'
 type AllFlags = OptionsOf<typeof replicationOptions>
 type ConnectionFlag = Exclude<
   Extract<keyof AllFlags, `replicate${string}` | 'clusterName'>,
-  'replicateMonitor' | 'replicateStandby' | 'replicatedTopics'
+  'replicateMonitor' | 'replicateAssumeSynced' | 'replicateStandby' | 'replicatedTopics'
 >
 
 export function natsOptionsOf(

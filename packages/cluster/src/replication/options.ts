@@ -13,6 +13,8 @@ import { ADOPT_AFTER_MS } from '../detection/times.ts'
 
 const GROUP = 'Replication'
 const PATTERN = /^[.a-zA-Z0-9_*-]+$/
+/** Every stream has a replica on this many servers. */
+const MIN_SERVERS = 3
 const MIN_STREAM_BYTES = 16 * 1024 * 1024
 const SERVER = /^(?:nats|tls):\/\/[^\s,/]+$/
 const PAIRS = [
@@ -124,7 +126,13 @@ export const replicationOptions = {
     flag: 'replicate-monitor',
     default: '',
     group: GROUP,
-    doc: 'comma-separated monitoring addresses of the NATS servers, to check that they sync before they acknowledge: http://a:8222,http://b:8222',
+    doc: 'comma-separated monitoring addresses of all NATS servers, such as a:8222,b:8222,c:8222. nsqd replicates only once it has seen there that they sync before they acknowledge',
+  }),
+  replicateAssumeSynced: boolean({
+    flag: 'replicate-assume-synced',
+    default: false,
+    group: GROUP,
+    doc: 'vouch that every NATS server has sync_interval: always, where --replicate-monitor cannot name them all. If one does not, a power cut can lose acknowledged messages',
   }),
   clusterName: text({
     flag: 'cluster-name',
@@ -222,4 +230,17 @@ export function replicationRules(options: OptionsOf<typeof replicationOptions>):
   if (logins.length > 1)
     problems.push(`only one NATS login can be used, not ${logins.join(' and ')}`)
   return problems
+}
+
+/** Why a node with these options could never learn that NATS syncs; undefined if it can, or need not. */
+export function whySyncingIsUnknown(
+  options: OptionsOf<typeof replicationOptions>,
+): string | undefined {
+  if (options.replicateTo === '' || options.replicateAssumeSynced) return undefined
+  if (new Set(listOf(options.replicateMonitor)).size >= MIN_SERVERS) return undefined
+  return (
+    '--replicate-to needs NATS servers that sync before they acknowledge, and by default NATS does not. ' +
+    'Set "sync_interval: always" in the jetstream block of each server, and name the monitoring ports of all of them, ' +
+    'as in --replicate-monitor=a:8222,b:8222,c:8222. If nsqd cannot reach them all, vouch for that setting with --replicate-assume-synced'
+  )
 }

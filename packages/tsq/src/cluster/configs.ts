@@ -95,6 +95,8 @@ gossip_key_file = "/etc/nsqd/gossip.key"
 
 replicate_to = "${addresses(natsHosts(plan), PORTS.nats, 'tls://').join(',')}"
 replicate_standby = true
+# Each monitoring port is on loopback, and the generated nats.conf has sync_interval: always.
+replicate_assume_synced = true
 replicate_tls_root_ca_file = ${CA}
 replicate_tls_cert = ${CERT}
 replicate_tls_key = ${KEY}

@@ -284,7 +284,9 @@ void test('a topic is not said to have no node while a node has yet to open its 
     httpAddress: '127.0.0.1:0',
   })
   const replicateTo = `--replicate-to=nats://127.0.0.1:${await findFreePort()}`
-  await using nsqd = await NsqdProcess.start({ flags: [replicateTo, '--node-id=1'] })
+  await using nsqd = await NsqdProcess.start({
+    flags: [replicateTo, '--replicate-assume-synced', '--node-id=1'],
+  })
   const orphan = `http://${lookupd.httpAddress}/topic/create?topic=orders`
   assert.ok((await fetch(orphan, { method: 'POST' })).ok)
   const { out } = await tsq(

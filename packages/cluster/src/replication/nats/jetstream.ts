@@ -46,6 +46,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   readonly #eviction: LeaderEviction
 
   readonly health = new ReplicaHealth()
+  checks: { readonly refusal: string | undefined } | undefined
   readonly #maxBytes: number
   readonly #logger: Logger
   /** The size limits of this node's replica stream, or of the shards that this node has led. */

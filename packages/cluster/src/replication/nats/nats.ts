@@ -9,6 +9,7 @@ import {
   RequestError,
 } from '@nats-io/transport-node'
 
+import { pause } from '../retry.ts'
 import type { NatsAccess } from './access.ts'
 import type { ClusterTransport, LocalDisks } from '../transport.ts'
 import { type DirectQuery, type NatsResponse, type NatsRequests, reasonOf } from './api.ts'
@@ -18,6 +19,7 @@ import { DirectReads } from './direct-reads.ts'
 import { monitorUrl, readIsCurrent, readMetaCluster, readMonitor } from './health/monitor.ts'
 import { NatsHealth } from './health/nats-health.ts'
 import { ServerChecks } from './health/server-checks.ts'
+import type { SyncRecord } from './health/sync-record.ts'
 import { JetStreamReplicas } from './jetstream.ts'
 import { Names } from './names.ts'
 import { MIN_PAYLOAD_BYTES, type NatsAddress, parseNatsAddress } from './nats-server.ts'
@@ -39,9 +41,7 @@ const SPARE_BYTES = 1024
 const API_PREFIX = '$JS.API.'
 
 const MONITOR_MS = 5_000
-const UNKNOWN_SYNCING =
-  'OK means that two of three NATS servers have a message, and that it is lost if both lose power at once. ' +
-  'If they have sync_interval: always it is not; name them in --replicate-monitor to make sure, and to keep their disks from filling'
+const VERIFY_RETRY_MS = 1_000
 /** Listing streams takes 4 s while one of them has no leader. */
 const REQUEST_MS = 6_000
 
@@ -52,6 +52,8 @@ export interface NatsOptions extends DialOptions {
   readonly maxBytes?: number
   /** The monitoring addresses of the same servers, to check that they sync. */
   readonly monitor: readonly string[]
+  /** If given, the connection resolves only once the servers are known to sync. */
+  readonly syncRecord?: SyncRecord | undefined
   /** `--cluster-name`; empty by default. */
   readonly clusterName?: string
   readonly logger: Logger
@@ -134,12 +136,15 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       monitors: options.monitor.map(monitorUrl),
       domain: options.domain ?? '',
       logger: this.#logger,
+      syncRecord: options.syncRecord,
       now: () => performance.now(),
       readGreeting: (address) => this.#untilClosed((signal) => greet(address, options, signal)),
       readIsCurrent: (url) => this.#untilClosed((signal) => readIsCurrent(client, url, signal)),
       readMetaCluster: (url) => this.#untilClosed((signal) => readMetaCluster(client, url, signal)),
       readMonitor: (url) => this.#untilClosed((signal) => readMonitor(client, url, signal)),
     })
+    this.replicaStreams.checks = this.#checks
+    this.transport.shards.checks = this.#checks
     this.health = new NatsHealth({
       nats: this,
       names,
@@ -153,17 +158,32 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
 
   static async connect(options: NatsOptions): Promise<NatsLink> {
     const nats = new NatsLink(options)
-    const { monitor, logger, signal } = options
+    const { signal, syncRecord } = options
     const giveUp = (): void => nats.#closing.abort()
     signal?.throwIfAborted()
     signal?.addEventListener('abort', giveUp)
     try {
-      if (monitor.length === 0) logger.warn(`REPLICATION: ${UNKNOWN_SYNCING}`, { about: 'choice' })
       await nats.#checks.checkAtStartup()
       await nats.#choice.start(nats.#closing.signal)
+      if (syncRecord?.isVerified === false) await nats.#awaitVerification()
       return nats
     } finally {
       signal?.removeEventListener('abort', giveUp)
+    }
+  }
+
+  /** Disconnects if it throws. @throws {StartupError} if a server does not sync, or the abort reason. */
+  async #awaitVerification(): Promise<void> {
+    try {
+      for (;;) {
+        const doubt = await this.#checks.verifySyncing()
+        if (doubt === undefined) return
+        this.#options.onFailure?.(doubt)
+        await pause(REAL_TIME, VERIFY_RETRY_MS, this.#closing.signal)
+      }
+    } catch (error) {
+      await this.close()
+      throw error
     }
   }
 

@@ -113,6 +113,8 @@ export interface ReplicaStreams {
   readonly presence: Presence
   /** Defined while NATS has no room for messages. Other records may still fit. */
   fullBecause?(streamName: string, isDeadLetter?: boolean): string | undefined
+  /** Its `refusal` is defined while a NATS server is known not to sync. */
+  readonly checks?: { readonly refusal: string | undefined } | undefined
   /** The free space of the fullest NATS server, as far as it is known. */
   readonly space?: { readonly freeBytes: number; readonly isLow: boolean } | undefined
   /** NATS's reason for rejecting the last record; empty if it was accepted. */

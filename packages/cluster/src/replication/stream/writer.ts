@@ -94,7 +94,9 @@ export class StreamWriter implements EntrySink, Dispatchable {
   readonly quorumTimeoutMs: number
   readonly #heartbeatMs: number
   readonly #clock: Clock
-  readonly #replicaStreams: Pick<ReplicaStreams, 'fullBecause' | 'error' | 'space'> | undefined
+  readonly #replicaStreams:
+    | Pick<ReplicaStreams, 'fullBecause' | 'error' | 'space' | 'checks'>
+    | undefined
   readonly #name: string
   readonly #groupCommit: GroupCommit
   readonly #turn: Turn
@@ -138,7 +140,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
     context: {
       clock: Clock
       turn: Turn
-      replicaStreams?: Pick<ReplicaStreams, 'fullBecause' | 'error' | 'space'>
+      replicaStreams?: Pick<ReplicaStreams, 'fullBecause' | 'error' | 'space' | 'checks'>
       role?: 'shard'
       recordBytes: number
       /** Longer entries are split into fragments of this size. */
@@ -220,6 +222,8 @@ export class StreamWriter implements EntrySink, Dispatchable {
   refusalFor(isDeadLetter: boolean, topic?: number): string | undefined {
     const reason = this.#replicaStreams?.fullBecause?.(this.#name, isDeadLetter) ?? this.#noQuorum
     if (reason !== undefined) return reason
+    const unsynced = this.#replicaStreams?.checks?.refusal
+    if (unsynced !== undefined) return unsynced
     const freeBytes = this.#replicaStreams?.space?.freeBytes ?? Infinity
     if (this.waitingBytes > freeBytes * MAX_WAITING_SHARE)
       return 'NATS storage is full (the waiting publishes would use too much of what is left)'

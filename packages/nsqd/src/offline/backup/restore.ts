@@ -20,7 +20,7 @@ import { STAGING } from './staging.ts'
 
 /** What an empty data path may contain. */
 const HARMLESS =
-  /^(?:\.tsq-lock.*|\.tsq-ballast|\.tsq-warnings.*|\.tsq-clock.*|\.gossip-id|\.gitignore|\.restoring|lost\+found)$/
+  /^(?:\.tsq-lock.*|\.tsq-ballast|\.tsq-warnings.*|\.tsq-clock.*|\.tsq-nats-synced.*|\.gossip-id|\.gitignore|\.restoring|lost\+found)$/
 
 export interface RestoreReport extends BackupReport {
   /** Damage that the original data path had when it was backed up. */

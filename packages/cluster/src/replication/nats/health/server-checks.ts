@@ -6,6 +6,7 @@ import { reasonOf } from '../api.ts'
 import { type Greeting, isTooOld, type NatsAddress, OLDEST_NATS_SERVER } from '../nats-server.ts'
 import { membersOf, type MetaCluster } from './members.ts'
 import type { Monitored } from './monitor.ts'
+import type { SyncRecord } from './sync-record.ts'
 
 /** How long the greeting of a suitable server is reused. One that requires TLS logs an error for each greeting that is read. */
 const GREETING_KEPT_MS = { plain: 30_000, tls: 3_600_000 }
@@ -13,6 +14,7 @@ const GREETING_KEPT_MS = { plain: 30_000, tls: 3_600_000 }
 const MAX_WORKERS = 16
 /** On a slow disk a worker needs about 5 s to hand a stream over, so a longer queue may outlast the promised 30 s. */
 const STREAMS_PER_WORKER = 4
+const QUORUM = 2
 
 export interface ServerChecksContext {
   readonly addresses: readonly NatsAddress[]
@@ -20,6 +22,7 @@ export interface ServerChecksContext {
   /** `--replicate-domain` */
   readonly domain: string
   readonly logger: Logger
+  readonly syncRecord?: Pick<SyncRecord, 'save' | 'revoke'> | undefined
   /** A monotonic clock. */
   now(): number
   readGreeting(address: NatsAddress): Promise<Greeting>
@@ -38,6 +41,8 @@ export class ServerChecks {
   readonly #errors = new Map<URL, string>()
   readonly #refreshing = new Set<URL>()
   #logged = new Set<string>()
+  /** Why publishes are refused: a monitoring port says that its server does not sync. */
+  refusal: string | undefined
 
   constructor(context: ServerChecksContext) {
     this.#context = context
@@ -66,9 +71,35 @@ export class ServerChecks {
   /** @throws {StartupError} if a server responds and does not sync. */
   async checkAtStartup(): Promise<void> {
     await Promise.all(this.#context.monitors.map((url) => this.#monitor(url)))
-    const [problem] = this.#unsynced
-    if (problem !== undefined) throw new StartupError(problem)
+    if (this.refusal !== undefined) throw new StartupError(this.refusal)
     this.logChanges()
+  }
+
+  /**
+   * Asks the servers now whether all that are running sync. A server that is down acknowledges nothing, and the polls
+   * check it when it returns.
+   *
+   * @returns why that is not known yet; undefined if it is.
+   * @throws {StartupError} if a server does not sync.
+   */
+  async verifySyncing(): Promise<string | undefined> {
+    // A greeting proves that a server is running only if it is fresh.
+    this.#greetings.clear()
+    await this.poll()
+    if (this.refusal !== undefined) throw new StartupError(this.refusal)
+    const servers = this.snapshots([])
+    const unchecked = servers.filter(({ synced }) => synced !== true).map(({ name }) => name)
+    const checked = servers.length - unchecked.length
+    const members = await this.members()
+    // Only the leader knows which members are down.
+    const running = members && members.count - (members.from_leader ? members.absent.length : 0)
+    if (unchecked.length === 0 && members !== undefined && checked >= Math.max(running!, QUORUM)) {
+      if (checked >= members.count) this.#context.syncRecord?.save()
+      return undefined
+    }
+    const which = unchecked.length > 0 ? unchecked.join(', ') : 'every NATS server'
+    const causes = this.#errors.size > 0 ? ` (${this.errors.join('; ')})` : ''
+    return `cannot verify syncing on ${which}${causes}; check that --replicate-monitor names all servers, or vouch for them with --replicate-assume-synced`
   }
 
   async poll(): Promise<void> {
@@ -147,6 +178,8 @@ export class ServerChecks {
       this.#monitored.delete(url)
       this.#errors.set(url, reasonOf(error))
     }
+    this.refusal = this.#unsynced[0]
+    if (this.refusal !== undefined) this.#context.syncRecord?.revoke()
   }
 
   /**
