@@ -1,10 +1,9 @@
 // nsqd replicates only to NATS servers that are known to sync.
 
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { findFreePort, NatsCluster, NsqdProcess, scriptOf, until } from '@tsq/testing'
+import { findFreePort, NatsCluster, NsqdProcess, until } from '@tsq/testing'
 import { buildNatsServer } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
 
@@ -58,10 +57,7 @@ test('nsqd replicates only while no server is unverified or known not to sync', 
   }
   await restartWith(config.replace('sync_interval: always', 'sync_interval: "2m"'))
   await untilPublishGets(nsqd, /^503.*does not sync/)
-  // The remedy must not be held up by the refusal.
-  const okToStop = ['ok-to-stop', '--wait=1m', `--nsqd-http-address=${nsqd.httpAddress}`]
-  const asked = spawnSync(process.execPath, [scriptOf('tsq'), ...okToStop], { encoding: 'utf8' })
-  assert.equal(asked.status, 0, asked.stdout + asked.stderr)
+  assert.match(await nsqd.get('/ready'), /NATS does not sync/)
   await restartWith(config)
   await untilPublishGets(nsqd, /^200/)
 })

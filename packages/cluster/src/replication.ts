@@ -412,7 +412,8 @@ export class Replication implements ReplicationView {
 
   get error(): string {
     if (this.state === 'connecting') return this.#own.openError
-    return this.state === 'no quorum' ? (this.#cluster?.error ?? '') : (this.#fullBecause ?? '')
+    if (this.state === 'no quorum') return this.#cluster?.error ?? ''
+    return this.#fullBecause ?? this.#cluster?.replicaStreams.checks?.refusal ?? ''
   }
 
   get term(): number {

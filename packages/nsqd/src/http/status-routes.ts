@@ -141,6 +141,7 @@ function whyNotReady({ broker, replication, isStopping }: HttpHost): string | un
   if (replication.coordinator?.shards.failure !== undefined) return 'cannot restore a shard'
   const { state } = replication
   if (state !== 'open' && state !== 'stating') return `replication: ${state}`
+  if (replication.isSynced === false) return 'replication: NATS does not sync'
   return replication.isRefusing ? 'replication: catching up' : undefined
 }
 
