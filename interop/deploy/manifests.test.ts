@@ -136,16 +136,21 @@ test(
   },
 )
 
+function withOwnNats(values: string): string {
+  return renderYaml('tsq', REPLICATED, `--set=replication.servers={nats://a},${values}`)
+}
+
 test('an existing NATS needs its monitoring ports, or somebody who vouches', withHelm, () => {
-  const using = (values: string): string =>
-    renderYaml('tsq', REPLICATED, `--set=replication.servers={nats://a},${values}`)
   for (const values of ['replication.assumeSynced=false', 'replication.monitors={a:8222}'])
-    assert.throws(() => using(values), /must have sync_interval: always/)
-  const monitored = using('replication.monitors={a:8222,b:8222,c:8222}')
+    assert.throws(() => withOwnNats(values), /must have sync_interval: always/)
+  const monitored = withOwnNats('replication.monitors={a:8222,b:8222,c:8222}')
   assert.match(monitored, /--replicate-monitor=a:8222,b:8222,c:8222/)
   assert.doesNotMatch(monitored, /assume-synced/)
-  assert.match(using('replication.assumeSynced=true'), /- --replicate-assume-synced$/m)
-  assert.match(using('nsqd.extraArgs={--replicate-assume-synced}'), /--replicate-assume-synced/)
+  assert.match(withOwnNats('replication.assumeSynced=true'), /- --replicate-assume-synced$/m)
+  assert.match(
+    withOwnNats('nsqd.extraArgs={--replicate-assume-synced}'),
+    /--replicate-assume-synced/,
+  )
 })
 
 test(

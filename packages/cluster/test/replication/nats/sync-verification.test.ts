@@ -13,14 +13,15 @@ const ALL = ['a', 'b', 'c']
 
 type State = 'synced' | 'unsynced' | 'down' | 'without monitor'
 
+async function answer<T>(isSilent: boolean, value: T): Promise<T> {
+  if (isSilent) throw new Error('refused')
+  return value
+}
+
 /** @param addresses the servers in `--replicate-to`. Server a leads. */
 function setUp(states: Record<string, State>, addresses = ALL) {
   const files = emptyDisk()
   const recordFor = (names = addresses) => new SyncRecord(files, '/data', names, SILENT_LOGGER)
-  const answer = async <T>(isSilent: boolean, value: T): Promise<T> => {
-    if (isSilent) throw new Error('refused')
-    return value
-  }
   const isHidden = (name: string): boolean => !states[name]!.endsWith('synced')
   const checks = new ServerChecks({
     addresses: addresses.map((host) => parseNatsAddress(host)!),
