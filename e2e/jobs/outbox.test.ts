@@ -54,7 +54,12 @@ test('jobs in the outbox are found, replaced and cancelled', { skip }, async (t)
   await within('COMMIT', () => queue.addBulk(jobs, { transaction }))
   const found = await queue.find('a')
   assert.deepEqual([found?.state, found?.data], ['outbox', 'a1'])
-  assert.equal((await queue.add('a', { id: 'a' })).status, 'duplicate')
+  assert.equal(
+    (await queue.add('a1', { id: 'a', key: 'key of a', delay: '1s' })).status,
+    'duplicate',
+  )
+  assert.equal((await queue.add('a', { id: 'a', skipIfTaken: true })).status, 'duplicate')
+  await assert.rejects(queue.add('a', { id: 'a' }), { code: 'ID_TAKEN' })
   assert.equal((await queue.add('a3', { id: 'a', replace: true, delay: '14d' })).status, 'outbox')
   assert.equal((await queue.find('a'))?.data, 'a3')
   assert.deepEqual([await queue.cancel('b'), await queue.cancel('c')], ['outbox', 'outbox'])
@@ -65,6 +70,23 @@ test('jobs in the outbox are found, replaced and cancelled', { skip }, async (t)
   assert.equal((await queue.find('a'))?.state, 'delayed')
   await broker.advance(15 * DAY_MS)
   assert.deepEqual(seen, ['c', 'a3'])
+})
+
+test('a row whose id is taken is set aside, and holds up no other', { skip }, async (t) => {
+  const { broker, db, queue, seen, transaction, within, relay } = await setUp(t, 'tsq.taken')
+  const jobs = [
+    { data: 'first', id: 'a' },
+    { data: 'first', id: 'a' },
+    { data: 'other', id: 'a' },
+    { data: 'skipped', id: 'a', skipIfTaken: true },
+    { data: 'last', id: 'b' },
+  ].map((job) => ({ ...job, key: 'k' }))
+  await within('COMMIT', () => queue.addBulk(jobs, { transaction }))
+  await relay()
+  await broker.advance(0)
+  assert.deepEqual(seen, ['first', 'last'])
+  const { rows } = await db.query('SELECT body, left(reason, 8) AS code FROM tsq.taken_failed')
+  assert.deepEqual(rows, [{ body: '"other"', code: 'ID_TAKEN' }])
 })
 
 test(

@@ -176,7 +176,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: "storage: records a stranded copy's progress before its messages are synced",
     file: 'cluster/dist/src/partitions/shards/stranded/republish.js',
-    text: 'await own.moves.syncSuccessors(own.log, [from, to]);',
+    text: 'await own.moves.syncSuccessors(own.log, [first, end]);',
     replacement: ';',
     caughtBy: 'packages/cluster/test/partitions/shards/republish.test.ts',
   },

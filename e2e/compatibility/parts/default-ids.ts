@@ -40,7 +40,9 @@ export async function writeDefaultIds(release: string, folder: string): Promise<
 
 export async function checkDefaultIds(folder: string): Promise<void> {
   await using nsqd = await startNsqd(THIS_CHECKOUT, folder, [], [clockAfter(folder, 60_000)])
-  for (const id of ['7', ...BATCH.map((_, index) => numberedIdOf(BATCH_ID, index))])
+  await post(nsqd, '/pub?topic=plain&id=7', 'single')
+  await assert.rejects(post(nsqd, '/pub?topic=plain&id=7', 'other'), /ID_TAKEN/)
+  for (const id of BATCH.map((_, index) => numberedIdOf(BATCH_ID, index)))
     await post(nsqd, `/pub?topic=plain&id=${id}`, 'repeated')
   await post(nsqd, `/pub?topic=plain&id=${numberedIdOf(BATCH_ID, BATCH.length)}`, 'new')
   const messages = [...BATCH, 'single', 'new']

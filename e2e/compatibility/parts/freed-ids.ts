@@ -50,7 +50,7 @@ export async function checkFreedIds(folder: string): Promise<void> {
   // A reused id is taken while its latest job is pending.
   await producer.publish('jobs', 'third use', { id: 'reused', headers: { '##reuse': 'true' } })
   for (const id of ['finished', 'emptied'])
-    await post(nsqd, `/pub?topic=jobs&id=${id}`, `${id} again`)
+    await post(nsqd, `/pub?topic=jobs&id=${id}&skip_if_taken=true`, `${id} again`)
   assert.deepEqual(await drain(nsqd, 'jobs', 'billing', 3), [
     'successor',
     'second use',

@@ -58,7 +58,7 @@ export async function addJobs(nsqd: DaemonProcess, topic: string): Promise<void>
 
 /** The waiting jobs of {@link addJobs} still have their ids, and run once. */
 export async function assertJobs(nsqd: DaemonProcess, topic: string): Promise<void> {
-  await post(nsqd, `/pub?topic=${topic}&id=a`, event('duplicate'))
+  await post(nsqd, `/pub?topic=${topic}&id=a`, event('a'))
   const bodies = [await finishNext(nsqd, topic), await finishNext(nsqd, topic)]
   assert.deepEqual(bodies, ['a', 'b'].map(event))
   assert.equal(await poll(nsqd, topic, '1s'), undefined)

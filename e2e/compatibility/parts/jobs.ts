@@ -86,7 +86,7 @@ export async function writeTrackedIds(nsqd: DaemonProcess): Promise<void> {
 export async function assertTrackedIds(nsqd: DaemonProcess): Promise<void> {
   // Pending ids are taken, and cancelled ones are free.
   for (const id of ['kept', 'replaced', 'cancelled', 'removed'])
-    await post(nsqd, `/pub?topic=jobs&id=${id}`, `${id} again`)
+    await post(nsqd, `/pub?topic=jobs&id=${id}&skip_if_taken=true`, `${id} again`)
   assert.deepEqual(await drain(nsqd, 'jobs', 'billing', 2), ['cancelled again', 'removed again'])
   assert.deepEqual(await deferredBodies(nsqd, 'jobs', 'billing'), ['kept', 'successor'])
   await post(nsqd, '/message/cancel?topic=jobs&publish_id=replaced')

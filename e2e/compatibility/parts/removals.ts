@@ -36,7 +36,7 @@ export async function checkRemovals(folder: string): Promise<void> {
   )
   assert.equal(replay.messages, 2)
   for (const id of ['kept', 'cancelled'])
-    await post(nsqd, `/pub?topic=jobs&id=${id}`, `${id} again`)
+    await post(nsqd, `/pub?topic=jobs&id=${id}&skip_if_taken=true`, `${id} again`)
   assert.deepEqual(await drain(nsqd, 'jobs', 'billing', 3), [
     'kept',
     'successor',

@@ -115,9 +115,12 @@ export const ADDING: readonly Scenario[] = [
   },
   {
     row: '`jobId`',
-    says: '`id`',
+    says: '`skipIfTaken: true`',
     async play(side) {
-      return addRepeatedly(side, { bullmq: { jobId: 'doc' }, tsq: { id: 'doc' } })
+      return addRepeatedly(side, {
+        bullmq: { jobId: 'doc' },
+        tsq: { id: 'doc', skipIfTaken: true },
+      })
     },
     both: ['slow'],
   },
@@ -139,7 +142,7 @@ export const ADDING: readonly Scenario[] = [
     async play(side) {
       return addRepeatedly(side, {
         bullmq: { deduplication: { id: 'doc', ttl: 2 * HOUR_MS } },
-        tsq: { id: 'doc' },
+        tsq: { id: 'doc', skipIfTaken: true },
       })
     },
     both: ['slow'],
@@ -149,7 +152,10 @@ export const ADDING: readonly Scenario[] = [
     says: 'stays taken while its job is pending',
     options: { settings: { dedupe_for: '1s' } },
     async play(side) {
-      const options = { bullmq: { deduplication: { id: 'doc', ttl: 1 } }, tsq: { id: 'doc' } }
+      const options = {
+        bullmq: { deduplication: { id: 'doc', ttl: 1 } },
+        tsq: { id: 'doc', skipIfTaken: true },
+      }
       await side.add('a', options)
       await side.pass(MINUTE_MS)
       await side.add('b', options)

@@ -85,7 +85,10 @@ export const DEFAULTS: readonly Scenario[] = [
       await side.work()
       for (const hours of [0, 0.9, 2]) {
         await side.pass(hours * HOUR_MS)
-        await side.add(`after ${hours}`, { bullmq: { jobId: 'a' }, tsq: { id: 'a' } })
+        await side.add(`after ${hours}`, {
+          bullmq: { jobId: 'a' },
+          tsq: { id: 'a', skipIfTaken: true },
+        })
         await side.settle()
       }
       return side.runs

@@ -40,7 +40,9 @@ export async function checkWithLibrary(
         ? caller.add(data as unknown as TestJob, options)
         : caller.publish(Buffer.from(JSON.stringify(data)).toString('hex'), options)
     if (expected.failure !== undefined) {
-      await assert.rejects(call, { code: 'TOPIC_FULL' })
+      await assert.rejects(call, {
+        code: expected.failure.startsWith('ID_TAKEN') ? 'ID_TAKEN' : 'TOPIC_FULL',
+      })
       return true
     }
     const added = await call

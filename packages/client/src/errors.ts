@@ -1,4 +1,4 @@
-import { isFatalErrorCode, limitHint } from '@tsq/protocol'
+import { formatIndexes, ID_TAKEN, isFatalErrorCode, limitHint } from '@tsq/protocol'
 
 /**
  * One reason why a value does not match a schema.
@@ -191,6 +191,45 @@ export class ServerError extends NsqError {
     const hint = limitHint(serverText)
     if (hint !== undefined) this.hint = hint
   }
+}
+
+/** The most ids that the text of an {@link IdTakenError} shows. */
+const SHOWN_IDS = 10
+
+/**
+ * `ID_TAKEN`: the id of a message, job or event belongs to one with another body, name, key or
+ * children, so nsqd has refused it. All others of the same batch were published.
+ *
+ * @category Errors
+ */
+export class IdTakenError extends NsqError {
+  override readonly name = 'IdTakenError'
+  /** The refused ids. */
+  readonly ids: readonly string[]
+  /** The position of each in its batch; `[0]` for a single publish. */
+  readonly indexes: readonly number[]
+
+  /** @internal */
+  constructor(refused: TakenIds, noun: string, advice: string, details?: ErrorDetails) {
+    const { ids, indexes, count } = refused
+    const shown = ids.slice(0, SHOWN_IDS).map((id) => JSON.stringify(id))
+    const more = ids.length > SHOWN_IDS ? ` and ${ids.length - SHOWN_IDS} more` : ''
+    const subject =
+      ids.length === 1 ? `the id ${shown[0]} is` : `the ids ${shown.join(', ')}${more} are`
+    const places = formatIndexes(indexes.slice(0, SHOWN_IDS)) + (more && ',…')
+    const batch = count > 1 ? ` (at index ${places}; no other ${noun} of the call was refused)` : ''
+    const text = `${subject} taken by another ${noun} with different content${batch}; ${advice}`
+    super(ID_TAKEN, false, text, details)
+    this.ids = ids
+    this.indexes = indexes
+  }
+}
+
+/** The refused messages of a call that has `count` messages. */
+interface TakenIds {
+  readonly ids: readonly string[]
+  readonly indexes: readonly number[]
+  readonly count: number
 }
 
 /**

@@ -18,6 +18,7 @@ export {
   ClosedError,
   ConnectionError,
   HandshakeError,
+  IdTakenError,
   LookupError,
   MessageTimeoutError,
   NotSupportedError,

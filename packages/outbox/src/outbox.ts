@@ -1,7 +1,7 @@
 // The writer's side of the outbox. It ships in the `tsq` package and does not import pg.
 
 import { encodeJson, type MessageHeaders, type Tracing, type TypedTopic } from '@tsq/client'
-import { checkHeaders, encodeHeaders, parseTopicName } from '@tsq/protocol'
+import { checkHeaders, encodeHeaders, parseTopicName, SKIP_HEADER } from '@tsq/protocol'
 import {
   expecting,
   guard,
@@ -30,9 +30,11 @@ export interface OutboxMessageOptions {
   readonly key?: string | undefined
   /**
    * The deduplication id; by default a random UUID, which ranks below the id in the body with `dedupe_by=json:/…`.
-   * It must be unique in the topic, not only within a key, and a repeat must have the same key.
+   * If the id belongs to a message with another body or key, the relay sets this one aside and reports it.
    */
   readonly id?: string | undefined
+  /** Makes a message whose `id` is taken a duplicate, even if its content differs. */
+  readonly skipIfTaken?: boolean | undefined
   /** Minimum delay before delivery, counted from this call. */
   readonly delayMs?: number | undefined
   /** Time to live, counted from when the relay publishes the message. */
@@ -40,7 +42,7 @@ export interface OutboxMessageOptions {
   readonly headers?: MessageHeaders | undefined
 }
 
-const OPTIONS: readonly string[] = ['key', 'id', 'delayMs', 'ttlMs', 'headers']
+const OPTIONS: readonly string[] = ['key', 'id', 'skipIfTaken', 'delayMs', 'ttlMs', 'headers']
 const invalid = (text: string): Error => new TypeError(text)
 const MESSAGE_OPTIONS = expecting('options', RULES.object, { isOptional: true })
 const NEW_OUTBOX = {
@@ -171,7 +173,9 @@ function checkOptions(options: OutboxMessageOptions): void {
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name))
   if (unknown !== undefined)
     throw new TypeError(`unknown option "${unknown}"; ${unknownOption(unknown, OPTIONS)}`)
-  const { delayMs = 0, key, id, headers } = options
+  const { delayMs = 0, key, id, headers, skipIfTaken = false } = options
+  if (typeof skipIfTaken !== 'boolean') throw new TypeError('skipIfTaken must be true or false')
+  if (skipIfTaken && id === undefined) throw new TypeError('skipIfTaken needs an id')
   if (typeof key === 'function' || typeof id === 'function')
     throw new TypeError('key and id must be strings, not functions')
   if (headers !== undefined && !isOptions(headers))
@@ -194,11 +198,16 @@ function bodyColumns(body: unknown): [text: string | undefined, bytes: Buffer | 
 }
 
 /** Also checks the key and the id, which nsqd receives as headers. */
-function headersColumn({ key, id, ttlMs, headers = {} }: OutboxMessageOptions): string | undefined {
+function headersColumn(options: OutboxMessageOptions): string | undefined {
+  const { key, id, ttlMs, skipIfTaken, headers = {} } = options
   const reserved = COLUMN_HEADERS.find((name) => name in headers)
   if (reserved !== undefined)
     throw new TypeError(`header ${reserved} is reserved; use the option key, id or delayMs`)
-  const stored = ttlMs === undefined ? headers : { ...headers, '##ttl': String(ttlMs) }
+  const stored = {
+    ...headers,
+    ...(ttlMs !== undefined && { '##ttl': String(ttlMs) }),
+    ...(skipIfTaken && { [SKIP_HEADER]: 'true' }),
+  }
   const sent = Buffer.from(encodeHeaders({ ...stored, '##key': key, '##id': id }))
   try {
     checkHeaders(sent, 0, sent.length)

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 
-import { type Body, type PublishOptions, ServerError } from '@tsq/client'
+import { type Body, IdTakenError, type PublishOptions, ServerError } from '@tsq/client'
 import * as fc from '@tsq/testing/fast-check'
 
 import { type BatchOptions, publishBatch } from '../src/relay/batch.ts'
@@ -38,6 +38,21 @@ test('every replacement waits for the run of the job that it replaces', async ()
     void sent.push(Object.keys(options!.headers!).join())
   await publishBatch({ publish }, rows, optionsWith())
   assert.deepEqual(sent.toSorted(), ['##once', '##replace,##after'])
+})
+
+test('a row whose id is taken is set aside, and the later rows of its key are published', async () => {
+  const rows = [0, 1, 2].map((i) => rowOf(i, { key: 'k' }))
+  const publish = async (_topic: string, _body: Body, options?: PublishOptions): Promise<void> => {
+    if (options!.id === rows[1]!.id)
+      throw new IdTakenError({ ids: [rows[1]!.id], indexes: [0], count: 1 }, 'message', '')
+  }
+  const { published, invalid, refused } = await publishBatch({ publish }, rows, optionsWith())
+  assert.deepEqual([published, refused.size], [[rows[0], rows[2]], 0])
+  assert.deepEqual(
+    invalid.map(({ row }) => row),
+    [rows[1]],
+  )
+  assert.match(invalid[0]!.reason, /^ID_TAKEN: .*##skip_if_taken.*##replace.*##reuse/)
 })
 
 test('a row is sent only after the earlier rows of its key are stored or set aside', async () => {

@@ -17,6 +17,7 @@ export type ErrorCode =
   | 'E_AUTH_FIRST'
   | 'E_UNAUTHORIZED'
   | 'E_UNDECLARED'
+  | 'E_ID_TAKEN'
   | 'E_FIN_FAILED'
   | 'E_REQ_FAILED'
   | 'E_TOUCH_FAILED'
@@ -33,6 +34,7 @@ export const USE_ANOTHER_NODE = '[USE_ANOTHER_NODE]'
 export const CHANGING_PARTITIONS = ' is changing to '
 
 const NON_FATAL: ReadonlySet<string> = new Set([
+  'E_ID_TAKEN',
   'E_FIN_FAILED',
   'E_REQ_FAILED',
   'E_TOUCH_FAILED',

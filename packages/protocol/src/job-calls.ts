@@ -90,6 +90,8 @@ interface NewJob extends Call, Change {
 
 export interface AddCall extends NewJob {
   readonly op: 'add'
+  /** A job whose id is taken is a duplicate, and is not refused, even if its content differs. */
+  readonly skip_if_taken?: boolean | undefined
 }
 
 export interface ReplaceCall extends NewJob {

@@ -9,6 +9,7 @@ import type { Clients, QueueConnector } from './connector.ts'
 import { replaceJob } from './job-calls.ts'
 import { isSentAsCall, type NewJob } from './new-job.ts'
 import { routingKeyOf } from './routing.ts'
+import { asTaken, type Taken } from './taken-ids.ts'
 import type { AddResult } from './types.ts'
 
 /**
@@ -23,9 +24,10 @@ export function addJob(
   connector: QueueConnector,
   { producers }: Clients,
   job: NewJob,
-): Promise<AddResult> {
+): Promise<AddResult | Taken> {
   if (job.action === 'replace') return replaceJob(connector, job)
-  if (job.children !== undefined) return addFamily(connector, job)
+  if (job.children !== undefined)
+    return addFamily(connector, job).catch((error: unknown) => asTaken(job.id, error))
   return producers!.use(async (producer) => {
     const { topic } = connector
     const { id, key, delayMs, body, hasGeneratedId } = job
@@ -39,7 +41,7 @@ export function addJob(
         return { id, status: 'duplicate' }
       return { id, status: 'added' }
     } catch (error) {
-      throw delayMs === undefined ? error : withJobOptionNames(error as Error)
+      return asTaken(id, delayMs === undefined ? error : withJobOptionNames(error as Error))
     }
   })
 }
@@ -52,8 +54,8 @@ export async function addJobs(
   connector: QueueConnector,
   clients: Clients,
   jobs: readonly NewJob[],
-): Promise<AddResult[]> {
-  const results: AddResult[] = []
+): Promise<(AddResult | Taken)[]> {
+  const results: (AddResult | Taken)[] = []
   for (const round of roundsOf(jobs)) {
     if (round.length > 1 && round.every(isPlain)) {
       const ids = round.map(({ id }) => id)
@@ -69,7 +71,7 @@ export async function addJobs(
  * Like `Promise.all`, but rejects only once every add has ended. The producer retries the publishes
  * that followed a refused one, which could otherwise be stored after the caller's next call.
  */
-async function allEnded(adds: readonly Promise<AddResult>[]): Promise<AddResult[]> {
+async function allEnded<R>(adds: readonly Promise<R>[]): Promise<R[]> {
   try {
     return await Promise.all(adds)
   } catch (error) {

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 
 import { ArgumentError } from '@tsq/client'
 import type { JobWrite } from '@tsq/outbox'
-import { MAX_CHILDREN, MAX_PRIORITY, RUN_TIME_HEADER } from '@tsq/protocol'
+import { MAX_CHILDREN, MAX_PRIORITY, RUN_TIME_HEADER, SKIP_HEADER } from '@tsq/protocol'
 import { isOptions, kindOf } from '@tsq/protocol/calls'
 
 import { CHILD_ADVICE } from './arguments/advice.ts'
@@ -18,7 +18,9 @@ import { RETRY_SYNTAX, retryOf, warnOfRetryAsCount } from './retry.ts'
 import type { ChildOptions, JobOptions } from './types.ts'
 
 export const JOB_OPTIONS =
-  'name id reuseId delay key replace priority attempts retry maxRunTime children'.split(' ')
+  'name id reuseId skipIfTaken delay key replace priority attempts retry maxRunTime children'.split(
+    ' ',
+  )
 const CHILD_FIELDS = 'data name delay key priority attempts retry maxRunTime'.split(' ')
 const MAX_ATTEMPTS = 65_535
 /** The headers that nsqd reads only with a setting. */
@@ -38,12 +40,15 @@ export interface NewJob extends JobWrite {
 
 /** @throws {ArgumentError} */
 export function newJob(connector: QueueConnector, data: unknown, options: JobOptions): NewJob {
-  const { id, key, replace = false, reuseId = false } = options
+  const { id, key, replace = false, reuseId = false, skipIfTaken = false } = options
   if (id !== undefined) checkLabel('id', id)
   if (key !== undefined) checkLabel('key', key)
   if (typeof replace !== 'boolean' && replace !== 'after')
     refuse("replace must be true, false or 'after'")
   if (typeof reuseId !== 'boolean') refuse('reuseId must be true or false')
+  if (typeof skipIfTaken !== 'boolean') refuse('skipIfTaken must be true or false')
+  if (skipIfTaken && replace) refuse('give either skipIfTaken or replace')
+  if (skipIfTaken && id === undefined) refuse('skipIfTaken needs an id')
   if (replace && id === undefined) refuse('replace needs an id')
   if (reuseId && id === undefined) refuse('reuseId needs an id')
   const body = bodyOf(connector, data)
@@ -114,6 +119,7 @@ function headersOf(options: JobOptions, isDelayed: boolean): Record<string, stri
     headers = { name }
   }
   if (options.reuseId) headers = { ...headers, '##reuse': 'true' }
+  if (options.skipIfTaken) headers = { ...headers, [SKIP_HEADER]: 'true' }
   if (options.replace === 'after') headers = { ...headers, '##after': 'true' }
   // A delay counts from the job's arrival, so jobs with one due time would lose their order.
   if (isDelayed && delay instanceof Date) headers = { ...headers, '##due': String(delay.getTime()) }

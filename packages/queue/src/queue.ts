@@ -80,6 +80,14 @@ import type {
   RetryResult,
   UpdateResult,
 } from './support-types.ts'
+import {
+  type Content,
+  contentOfJob,
+  contentOfRow,
+  isDuplicateOf,
+  type Taken,
+  unlessTaken,
+} from './taken-ids.ts'
 import type {
   AddOptions,
   AddResult,
@@ -216,13 +224,16 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
    * If the call fails with its connection, the job may exist. Give it an `id` to retry safely.
    *
    * @throws {ValidationError} if the data does not match the schema.
+   * @throws {IdTakenError} if its `id` belongs to a job with other content.
    */
   async add(data: Input, options: AddOptions = {}): Promise<AddResult> {
     if (!this) refuse(unboundText(ADD))
     checkAddArguments(arguments, hasSchema(this.#options))
     const job = newJob(this.#connector, data, options)
     const adding = options.transaction === undefined ? this.#addAtOnce(job) : undefined
-    const result = adding ? await adding : (await this.#add([job], options.transaction))[0]!
+    const result = unlessTaken(
+      adding ? [await adding] : await this.#add([job], options.transaction),
+    )[0]!
     if (result.status === 'duplicate' && [...this.#workers].some((one) => one.isRunning(job.id)))
       warnOfRunningId()
     return this.#adds++ < EXPLAINED_OBJECTS ? explainAddResult(result) : result
@@ -231,6 +242,8 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
   /**
    * Adds jobs in order. If one is invalid, none is added. After any other failure some jobs may
    * have been added, unless there is a `transaction`. Give each job an `id` to repeat the call safely.
+   *
+   * @throws {IdTakenError} with the jobs whose ids belong to other content, once all others are added.
    */
   async addBulk(
     jobs: readonly (JobOptions & { readonly data: Input })[],
@@ -665,7 +678,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
    * Hot: sends a job for which {@link #send} would have nothing to await. Returns undefined for any
    * other job, and while an earlier add has not reached the producer.
    */
-  #addAtOnce(job: NewJob): Promise<AddResult> | undefined {
+  #addAtOnce(job: NewJob): Promise<AddResult | Taken> | undefined {
     const connector = this.#connector
     const { clients } = connector
     if (clients === undefined || this.#unsent > 0 || isSentAsCall(job)) return undefined
@@ -750,7 +763,9 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
     onSent?.()
     const sent = clients ? await addJobs(this.#connector, clients, direct) : []
     let next = 0
-    return diverted.size > 0 ? jobs.map((job) => diverted.get(job) ?? sent[next++]!) : sent
+    return unlessTaken(
+      diverted.size > 0 ? jobs.map((job) => diverted.get(job) ?? sent[next++]!) : sent,
+    )
   }
 
   /**
@@ -795,17 +810,26 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
    * Routes a job through the outbox if its id already has rows there, because a job sent straight
    * to nsqd would overtake those rows. Returns the results of the jobs that it has handled.
    */
-  async #divert(jobs: readonly NewJob[]): Promise<Map<NewJob, AddResult>> {
-    const results = new Map<NewJob, AddResult>()
+  async #divert(jobs: readonly NewJob[]): Promise<Map<NewJob, AddResult | Taken>> {
+    const results = new Map<NewJob, AddResult | Taken>()
     const named = jobs.filter(({ hasGeneratedId }) => !hasGeneratedId)
     if (this.#outbox === undefined || named.length === 0) return results
     const rows = await this.#outbox.read(named.map(({ id }) => id))
+    const written = new Map<string, Content>()
     for (const job of named) {
-      const row = rows.get(job.id)
+      const { id, action } = job
+      const row = rows.get(id)
       if (row === undefined) continue
-      const isDuplicate = job.action === 'add' && !row.isCancelled
-      results.set(job, { id: job.id, status: isDuplicate ? 'duplicate' : 'outbox' })
-      rows.set(job.id, { ...row, isCancelled: false })
+      const held = written.get(id) ?? (row.isCancelled ? undefined : contentOfRow(row))
+      if (action === 'add' && held !== undefined) {
+        results.set(
+          job,
+          isDuplicateOf(held, job) ? { id, status: 'duplicate' } : { id, status: 'taken' },
+        )
+        continue
+      }
+      results.set(job, { id, status: 'outbox' })
+      written.set(id, contentOfJob(job))
     }
     await this.#write(
       undefined,

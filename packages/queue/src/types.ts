@@ -174,11 +174,13 @@ export interface JobOptions<Child = ChildOptions> {
   /** What kind of job it is, in up to 256 bytes. A worker can have a handler for each name. */
   readonly name?: string | undefined
   /**
-   * The job's id, of up to 256 bytes; a random UUID by default. Adding the same id again is a
-   * duplicate while the job is pending, and for at least an hour after it was added.
-   * It must be unique in the queue, not only within a key, and a repeated add must have the same key.
+   * The job's id, of up to 256 bytes; a random UUID by default. The id is taken while the job is pending,
+   * and for at least an hour after it was added. Adding the same job again is then a duplicate. A job
+   * with other data, or another name, key or children, is refused with an `IdTakenError`.
    */
   readonly id?: string | undefined
+  /** Makes this job a duplicate if its `id` is taken, even by a job with other content. */
+  readonly skipIfTaken?: boolean | undefined
   /**
    * Makes this job a duplicate only while one with its `id` is waiting, delayed or running. An id
    * whose job has finished or died is free at once.
@@ -222,7 +224,7 @@ export interface JobOptions<Child = ChildOptions> {
 /** A child of a job. nsqd gives it an id. It has its parent's `key` unless it names one, and no other option of the parent. */
 export interface ChildOptions<Data = unknown> extends Omit<
   JobOptions<never>,
-  'id' | 'reuseId' | 'replace' | 'children'
+  'id' | 'reuseId' | 'skipIfTaken' | 'replace' | 'children'
 > {
   readonly data: Data
 }
@@ -252,7 +254,7 @@ export interface AddOptions<Child = ChildOptions> extends JobOptions<Child> {
 export interface AddResult {
   readonly id: string
   /**
-   * What the call did. Nothing was changed if it is `duplicate` (the id is taken) or `running` (the
+   * What the call did. Nothing was changed if it is `duplicate` (a repeat, or skipped) or `running` (the
    * job to replace has started). `outbox` means that the job is in the outbox, for the relay.
    */
   readonly status: 'added' | 'duplicate' | 'replaced' | 'running' | 'outbox'

@@ -9,6 +9,7 @@ export {
   exponentialBackoff,
   fullJitterBackoff,
   HandshakeError,
+  IdTakenError,
   LookupError,
   MessageTimeoutError,
   NotSupportedError,

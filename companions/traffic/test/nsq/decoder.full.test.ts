@@ -228,6 +228,20 @@ test('a timeout is inferred at its deadline, which a TOUCH moves and a FIN remov
   assert.equal(reported.filter(({ kind }) => kind === 'error').length, 0)
 })
 
+test('the refusal of a taken id is the response to its publish', async () => {
+  await using relay = await Relay.open(nsqd.process.tcpPort)
+  const producer = new Producer({ nsqd: relay.address })
+  await producer.publish('taken', 'first', { id: 'a' })
+  await assert.rejects(producer.publish('taken', 'second', { id: 'a' }), { code: 'ID_TAKEN' })
+  await producer.publish('next', 'third')
+  await producer.close()
+  const responses = eventsOf(relay.steps).filter(({ kind }) => kind === 'ok' || kind === 'error')
+  assert.deepEqual(
+    responses.slice(1).map(({ kind, topic }) => `${kind} ${topic}`),
+    ['ok taken', 'error taken', 'ok next'],
+  )
+})
+
 test("a delivery's body excludes its headers", async () => {
   await using relay = await Relay.open(nsqd.process.tcpPort)
   const producer = new Producer({ nsqd: relay.address })

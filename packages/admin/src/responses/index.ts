@@ -21,6 +21,7 @@ const ERROR = object(
   {
     detail: text('An explanation of the error for people.'),
     https_port: integer('With `TLS_REQUIRED`: the port on which to repeat the request over HTTPS.'),
+    messages: messages.TAKEN_IN_BATCH,
   },
 )
 

@@ -244,6 +244,17 @@ export const PUBLISHED_BATCH = object({
   ),
 })
 
+export const TAKEN_IN_BATCH = list(
+  object(
+    { duplicate: boolean('Whether the message was discarded as a duplicate.') },
+    {
+      id: text('The id of the stored message.'),
+      taken: boolean('Whether the message was refused, because its id belongs to other content.'),
+    },
+  ),
+  'With `ID_TAKEN` from `/pub/batch`: the result of each message, in the order given.',
+)
+
 export const CALL_REPLIES = object({
   replies: list(map('A reply.'), 'The reply to each job call, in the order given.'),
 })

@@ -1,6 +1,6 @@
 // Hot for topics with `track_ids`. The headers by which a message acts on an earlier one with its id.
 
-import { type ChannelName, HeaderFinder, withHeaders } from '@tsq/protocol'
+import { type ChannelName, HeaderFinder, SKIP_HEADER, withHeaders } from '@tsq/protocol'
 
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
 import { callHeaderOf, type CallKey } from './call-keys.ts'
@@ -13,6 +13,8 @@ const DIRECTIVES = [CANCEL, REPLACE, ONCE]
 const CANCELLED = new HeaderFinder('##cancelled')
 /** The message is a duplicate only of a pending one, whatever `dedupe_for` says. */
 export const REUSE = new HeaderFinder('##reuse')
+/** The message is a duplicate of the one with its id, even if their contents differ. */
+export const SKIP = new HeaderFinder(SKIP_HEADER)
 /** A replacement that meets a running message waits for the end of that run. */
 export const AFTER = new HeaderFinder('##after')
 /** The id of the only message that a replacement may supersede. It needs `Intake.replace`. */

@@ -3,6 +3,7 @@
 import {
   type HeaderFinder,
   HEADERS_LENGTH_BYTES,
+  isFallbackId,
   readIdIndex,
   readUint32,
   writeIdIndex,
@@ -12,11 +13,13 @@ import { SequenceSet } from '../window/sequence-set.ts'
 import type { Clock } from '../time/clock.ts'
 import type { JsonValue } from '../json/json-value.ts'
 import type { Holes } from '../log/holes.ts'
+import type { TopicLog } from '../log/topic-log.ts'
 import { dedupesByDefault, type TopicValues } from '../settings/table.ts'
 import { ValueFinder } from '../json/value-finder.ts'
 import { isRerun } from '../base/repeats.ts'
 import { WarningThreshold } from '../base/warning-threshold.ts'
 import { CALL, type CallKey } from './call-keys.ts'
+import { contentOf, storedContentOf, UNKNOWN_CONTENT } from './content.ts'
 import {
   CANCEL,
   cancelledBy,
@@ -26,6 +29,7 @@ import {
   REPLACE,
   REUSE,
   recordKindOf,
+  SKIP,
 } from './directives.ts'
 import { KeyedIds } from './keyed-ids.ts'
 import type { NumberedBatch, StoredBatch } from './numbered-batch.ts'
@@ -40,6 +44,9 @@ const SIZE_BYTES = 4
  */
 const batchKey = Buffer.alloc(38, '"')
 const MARK_BYTES = batchKey.length - 1
+/** The length of a UUID with its quotes, and where its first and last hyphen are. */
+const UUID = { bytes: 38, firstHyphen: 9, lastHyphen: 24 }
+const HYPHEN = 0x2d
 
 export type DedupeSettings = Pick<
   TopicValues,
@@ -87,6 +94,13 @@ export class Duplicates {
   #hasId = false
   /** The latest message that has the id of the last one checked, under any key; 0 if there is none. */
   #latest = 0
+  /** The content that the window has for {@link #latest}. */
+  #latestContent = UNKNOWN_CONTENT
+  /** The last message checked, which is borrowed until its publish returns. Its headers end where its body begins. */
+  #source: Buffer = batchKey
+  #headers = 0
+  #body = 0
+  #end = 0
   /** When the last message was checked. */
   #checkedMs = 0
   /** For each staged message of a batch, the position of its id among the staged ids; -1 if it has none. */
@@ -158,6 +172,47 @@ export class Duplicates {
   /** The id of the last message checked, if it has one. */
   get id(): JsonValue | undefined {
     return this.#hasId ? this.#id.value : undefined
+  }
+
+  /**
+   * Whether the last message checked must be refused, because the message that holds its id has other
+   * content, and its publisher has not asked to skip.
+   *
+   * @param log has the holder. It is read only if the window lacks the holder's content.
+   * @param isAdopted whether that is another log than the window's.
+   * @throws {PublishFailure} if the log cannot be read.
+   */
+  conflictsWith(holder: number, log: TopicLog, isAdopted = false): boolean {
+    if (!this.#comparesContent()) return false
+    const source = this.#source
+    const headers = this.#headers
+    const body = this.#body
+    if (isSet(SKIP, source, headers, body) || isSet(REUSE, source, headers, body)) return false
+    let held = holder === this.#latest && !isAdopted ? this.#latestContent : UNKNOWN_CONTENT
+    if (held === UNKNOWN_CONTENT) held = storedContentOf(log, holder)
+    const own = contentOf(source, headers, body, this.#end)
+    return held !== own && held !== UNKNOWN_CONTENT && own !== UNKNOWN_CONTENT
+  }
+
+  /** An operator who names a field has said what a duplicate is. A fallback id is only ever sent with one message. */
+  #comparesContent(): boolean {
+    const { bytes, start, end } = this.#id.value
+    return this.#settings.dedupeBy === 'id' && !isFallbackId(bytes, start + 1, end - 1)
+  }
+
+  /**
+   * The content that the window keeps for the last message checked. A queue's library gives most
+   * jobs a random UUID and no token. Such an id returns only in a resend, so the log is read then.
+   */
+  #contentToKeep(hasToken: boolean): number {
+    const { bytes, start, end } = this.#id.value
+    const isUuid =
+      end - start === UUID.bytes &&
+      bytes[start + UUID.firstHyphen] === HYPHEN &&
+      bytes[start + UUID.lastHyphen] === HYPHEN
+    const isGenerated = isUuid && !hasToken && this.#settings.trackIds === true
+    if (isGenerated || !this.#comparesContent()) return UNKNOWN_CONTENT
+    return contentOf(this.#source, this.#headers, this.#body, this.#end)
   }
 
   /** Where ids count within a key, the hash of the key that goes with {@link id}. */
@@ -256,9 +311,9 @@ export class Duplicates {
   }
 
   /** Records that the last message checked was stored under this sequence number. */
-  stored(sequence: number): void {
+  stored(sequence: number, hasToken = false): void {
     if (!this.#hasId && !this.isDefault) this.missingCount += 1
-    this.#add(sequence, this.#checkedMs)
+    this.#add(sequence, this.#checkedMs, hasToken)
     // The batch itself may still arrive, on the connection that its publisher has given up.
     if (!this.#hasId || !this.#takesBatches() || this.#readNumberedId() <= 0) return
     const ids = this.#ids!
@@ -499,7 +554,7 @@ export class Duplicates {
     if (directive === REPLACE || (directive === CANCEL && isCancellation))
       this.releaseUnderAllKeys()
     if (isCancellation) this.release(first)
-    else this.#add(sequence, atMs)
+    else this.#add(sequence, atMs, directive !== undefined)
     if (directive === undefined || (directive === CANCEL && !isCancellation)) return
     this.findToken(source, directive, atMs)
     this.storedToken(sequence, atMs)
@@ -540,14 +595,19 @@ export class Duplicates {
     this.#checkedMs = nowMs
     this.#hasId = id.find(source, headers, body, end)
     if (!this.#hasId) return 0
+    this.#source = source
+    this.#headers = headers
+    this.#body = body
+    this.#end = end
     this.#ids ??= this.#makeIds()
     // The id's own lookup comes last, because an `add` continues it.
     const follower = this.#ids.hasFollowers ? this.#findFollower(this.#ids, nowMs) : 0
     const latest = this.#ids.find(id.value.bytes, id.value.start, id.value.end, nowMs) || follower
+    this.#latest = latest
+    this.#latestContent = latest > 0 && follower === 0 ? this.#ids.foundContent : UNKNOWN_CONTENT
     const orderBy = this.#isPartition ? this.#settings.dedupeWithin : undefined
     if (orderBy === undefined) return this.#unlessReleased(latest)
     this.#keyed ??= new KeyedIds(orderBy, this.#ids, Math.floor(this.#random() * 2 ** 32))
-    this.#latest = latest
     this.#keyed.pair.read(source, headers, body, end)
     return this.#unlessReleased(this.#keyed.find(id.value, latest))
   }
@@ -557,9 +617,9 @@ export class Duplicates {
     return new PublishedIds(dedupeCount, dedupeForMs, Math.floor(this.#random() * 2 ** 32))
   }
 
-  #add(sequence: number, nowMs: number): void {
+  #add(sequence: number, nowMs: number, hasToken = false): void {
     if (!this.#hasId) return
-    this.#ids!.add(sequence, nowMs)
+    this.#ids!.add(sequence, nowMs, this.#contentToKeep(hasToken))
     this.#keyed?.add(this.#id.value, sequence, this.#settings.trackIds === true)
   }
 }

@@ -57,6 +57,8 @@ export class PublishedIds {
   #sequences = new Uint32Array(0)
   /** In an ordered partition, the hashes of the messages' keys, which take 8 more bytes per id. */
   #keys: Float64Array | undefined
+  /** The hashes of the messages' contents, which take 4 more bytes per id. Created for the first one. */
+  #contents: Int32Array | undefined
   /** Open addressing, with linear probing. */
   #table = new Int32Array(0)
   /** Ids are numbered in arrival order. The ring holds those from `oldest` to `next`, exclusive. */
@@ -117,6 +119,8 @@ export class PublishedIds {
     const [hashes, sequences, before] = [this.#hashes, this.#sequences, this.#capacity]
     const keys = this.#keys
     this.#keys &&= new Float64Array(capacity)
+    const contents = this.#contents
+    this.#contents &&= new Int32Array(capacity)
     this.#capacity = capacity
     this.#hashes = new Int32Array(capacity * HASH_WORDS)
     this.#sequences = new Uint32Array(capacity)
@@ -130,6 +134,7 @@ export class PublishedIds {
       this.#hashes.set(hash, index * HASH_WORDS)
       this.#sequences[index] = sequences[from]!
       if (keys !== undefined) this.#keys![index] = keys[from]!
+      if (contents !== undefined) this.#contents![index] = contents[from]!
       if (isKnown[from] === 0) continue
       const home = this.#homeOf(hash[0]!)
       let slot = home
@@ -175,9 +180,15 @@ export class PublishedIds {
     return index === -1 || this.#numberOf(index) < this.#expired ? 0 : this.#sequenceAt(index)
   }
 
-  /** Adds the id of the last lookup. Sequence numbers must increase, except after {@link forget}. */
-  add(sequence: number, nowMs: number): void {
+  /**
+   * Adds the id of the last lookup. Sequence numbers must increase, except after {@link forget}.
+   *
+   * @param content the hash of the message's content, or 0.
+   */
+  add(sequence: number, nowMs: number, content = 0): void {
     const index = this.#nextIndex
+    if (content !== 0) this.#contents ??= new Int32Array(this.#capacity)
+    if (this.#contents !== undefined) this.#contents[index] = content
     const hashes = this.#hashes
     const staged = this.#staged
     const from = this.#hashAt
@@ -268,6 +279,11 @@ export class PublishedIds {
   /** The key that was stored with the id that the last lookup has found. */
   get foundKey(): number {
     return this.#keys![indexOf(this.#table[this.#slot]!)]!
+  }
+
+  /** The content that was added with the id that the last lookup has found, or 0. */
+  get foundContent(): number {
+    return this.#contents?.[indexOf(this.#table[this.#slot]!)] ?? 0
   }
 
   /** No id belongs to a message below. */

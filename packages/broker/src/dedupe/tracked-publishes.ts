@@ -21,7 +21,7 @@ import {
 } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
 import { type PendingIds, type Removal, REMOVALS } from './pending-ids.ts'
-import { type Acceptance, decide, PublishFacts } from './publish-decision.ts'
+import { type Acceptance, decide, PublishFacts, type Rejection } from './publish-decision.ts'
 import { NO_RUNS } from './running-ids.ts'
 import { NO_MESSAGE, withSupersededId } from './superseded-id.ts'
 
@@ -52,7 +52,7 @@ interface Appender {
   storeCancellation(source: Buffer, start: number, end: number, flags: number): number
   appendCancellation(source: Buffer, start: number, end: number): number
   appendRecordOf(sequence: number, kind: 'freed'): number | undefined
-  repeated(first: number): number
+  repeated(first: number, isTaken: boolean): number
   idOf(sequence: number): string
 }
 
@@ -149,6 +149,10 @@ export class TrackedPublishes {
       if (replacement !== undefined)
         return this.publish(replacement, 0, replacement.length, delayMs, flags)
     }
+    if (facts.action === 'add' && this.#isTaken(decision)) {
+      const holder = facts.applied || facts.earlier || facts.recent
+      return this.#repeated(decision === 'duplicate of adopted' ? 0 : holder, true)
+    }
     switch (decision) {
       case 'repeated':
         if (facts.action === 'add') this.firstAttempt = facts.applied
@@ -244,6 +248,18 @@ export class TrackedPublishes {
       const expected = readSequence(source, EXPECTS.start, owner.part.idPrefixes, earlier)
       facts.expectation = earlier > 0 && expected === earlier ? 'met' : 'unmet'
     }
+  }
+
+  /** Whether an add would be discarded as a duplicate of other work. */
+  #isTaken(decision: Rejection | Acceptance): boolean {
+    const duplicates = this.#duplicates
+    const { applied, recent, earlier, isAdopted } = this.#facts
+    const { log } = this.pending.part
+    // A token that comes with other content was copied from a received message, and marks no resend.
+    if (decision === 'repeated') return applied === recent && duplicates.conflictsWith(recent, log)
+    if (decision === 'duplicate of recent') return duplicates.conflictsWith(recent, log)
+    const isHeld = decision === 'duplicate of pending' || decision === 'duplicate of adopted'
+    return isHeld && duplicates.conflictsWith(earlier, this.#owner.part.log, isAdopted)
   }
 
   /** Whether the only pending message with the id is stopping. A replacement would remove those of other keys too. */
@@ -352,7 +368,7 @@ export class TrackedPublishes {
     }
     if (action !== 'add') duplicates.releaseUnderAllKeys()
     if (action === 'cancel') duplicates.release(recent)
-    else duplicates.stored(sequence)
+    else duplicates.stored(sequence, this.#hasToken)
     if (this.#hasToken) duplicates.storedToken(sequence)
   }
 
@@ -468,9 +484,9 @@ export class TrackedPublishes {
     return this.#duplicates.findApplied(id, token)
   }
 
-  #repeated(first: number): number {
+  #repeated(first: number, isTaken = false): number {
     this.result = 'duplicate'
-    return this.#intake.repeated(first)
+    return this.#intake.repeated(first, isTaken)
   }
 
   /** @throws {TopicFull} unless `max_tracked_ids` leaves room for `count` more ids. */

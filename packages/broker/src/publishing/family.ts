@@ -10,11 +10,13 @@ import {
   HeaderError,
   HeaderFinder,
   HEADERS_LENGTH_BYTES,
+  MAX_HEADERS,
   PARENT_HEADER,
   parseFamily,
   withHeaders,
 } from '@tsq/protocol'
 
+import { CHILDREN_HASH_HEADER, hashOfChildren } from '../dedupe/content.ts'
 import { PublishFailure } from '../log/outcomes.ts'
 import { dueMsOfParent } from '../log/parents.ts'
 import { dueMsOf } from './due-time.ts'
@@ -74,6 +76,8 @@ export function membersOf(
   })
   own.delete(FAMILY_HEADER)
   own.set(CHILDREN_HEADER, `"${idAt(0)}/${count}"`)
+  own.delete(CHILDREN_HASH_HEADER)
+  if (own.size < MAX_HEADERS) own.set(CHILDREN_HASH_HEADER, `"${hashOfChildren(family)}"`)
   members.push({ message: withHeaders(jsonOf(own), bodyOf(family)), dueMs: dueMsOfParent(count) })
   return members
 }

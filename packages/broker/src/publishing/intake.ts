@@ -59,6 +59,11 @@ export class Intake extends Appender {
   adopted: readonly Intake[] = []
   /** Finds the ids of replayed messages. Created at the first replay with `track_ids`. */
   replayReader: ReplayReader | undefined
+  /**
+   * Whether the last publish was refused, because its id belongs to other content. Like a duplicate,
+   * it has stored nothing, affects no other publish, and is answered once the id's holder is durable.
+   */
+  wasTaken = false
   readonly #topic: IntakePart
   readonly #host: IntakeHost
   /** The ids published within `dedupe_for`. Undefined while the log does not {@link deduplicates}. */
@@ -347,12 +352,14 @@ export class Intake extends Appender {
   }
 
   #publish(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
+    this.wasTaken = false
     if (this.tracked !== undefined) return this.tracked.publish(source, start, end, delayMs, flags)
     const duplicates = this.#duplicates
     if (duplicates === undefined || (duplicates.isDefault && (flags & HAS_HEADERS) === 0))
       return this.store(source, start, end, delayMs, flags)
     const first = firstWithId(duplicates, source, start, end, flags)
-    if (first > 0 && !this.#topic.isExiting) return this.repeated(first)
+    if (first > 0 && !this.#topic.isExiting)
+      return this.repeated(first, duplicates.conflictsWith(first, this.#topic.log))
     const sequence = this.store(source, start, end, delayMs, flags)
     duplicates.stored(sequence)
     return sequence
@@ -372,6 +379,7 @@ export class Intake extends Appender {
     hasHeaders: boolean,
     delayMs = 0,
   ): number | undefined {
+    this.wasTaken = false
     const flags = IS_PROBE | (hasHeaders ? HAS_HEADERS : 0)
     if (this.tracked !== undefined) {
       const from = this.tracked.publish(source, start, end, delayMs, flags)
@@ -379,7 +387,8 @@ export class Intake extends Appender {
     }
     if (this.#duplicates === undefined) return undefined
     const first = firstWithId(this.#duplicates, source, start, end, flags)
-    return first > 0 ? this.repeated(first) : undefined
+    if (first === 0) return undefined
+    return this.repeated(first, this.#duplicates.conflictsWith(first, this.#topic.log))
   }
 
   /**
@@ -645,14 +654,15 @@ export class Intake extends Appender {
   }
 
   /**
-   * Counts a duplicate of the message `first`.
+   * Counts a duplicate of the message `first`, or sets {@link wasTaken}.
    *
    * @returns the first sequence number that must be acknowledged before the duplicate is.
    * @throws {PublishFailure} while it is unknown whether `first` is on the device.
    */
-  repeated(first: number): number {
+  repeated(first: number, isTaken: boolean): number {
     this.#refusedOriginals?.check(first, first + 1)
-    this.#duplicates!.count += 1
+    this.wasTaken = isTaken
+    if (!isTaken) this.#duplicates!.count += 1
     return this.#pendingFrom(first)
   }
 

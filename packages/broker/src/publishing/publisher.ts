@@ -25,6 +25,7 @@ export interface Publisher {
     | 'replace'
     | 'outcomeOf'
     | 'awaitAck'
+    | 'wasTaken'
   > &
     Partial<Pick<Intake, 'tracked' | 'fullFilters' | 'refuseIf' | 'sequenceFrom'>>
   /**
@@ -32,6 +33,13 @@ export interface Publisher {
    * same tag would have stored each of them in the same partition. Absent if that is not certain.
    */
   readonly partitionTag?: number | undefined
+  /** Whether {@link isTaken} has ever been true. */
+  readonly hasTakenIds?: boolean
+  /**
+   * Whether a leader has refused an acknowledged message, because its id belongs to other content.
+   * Only a publisher that forwards its messages has this. `TakenIds` works with both kinds.
+   */
+  isTaken?(sequence: number): boolean
   /** Where an acknowledged message is stored. Undefined if the message was a duplicate. */
   receiptOf(sequence: number): Receipt | undefined
 }

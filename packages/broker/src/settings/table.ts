@@ -35,7 +35,7 @@ export const topicTable = {
     name: 'dedupe_by',
     words: ['off', 'id', 'body'],
     default: 'id',
-    doc: 'what identifies a message for deduplication; a duplicate is acknowledged but not stored. By default it is the id that a publisher gives, and a message without one is always stored. An id must be unique in the topic, not only within a key, and a repeat must have the same key',
+    doc: 'what identifies a message for deduplication; a duplicate is acknowledged but not stored. By default it is the id that a publisher gives, other content under a taken id is refused, and a message without an id is always stored. An id must be unique in the topic, not only within a key, and a repeat must have the same key',
   }),
   dedupeForMs: span({
     name: 'dedupe_for',

@@ -25,7 +25,9 @@ test('a parent is delivered once its last child has ended, in whatever order the
     broker.run()
   }
   const parent = consumer.newest
-  assert.deepEqual(JSON.parse(parent.headers!), { '##id': 'p', '##children': `${a!.id}/3` })
+  // The hash is part of the format on disk.
+  const links = { '##children': `${a!.id}/3`, '##children_hash': '1127780746' }
+  assert.deepEqual(JSON.parse(parent.headers!), { '##id': 'p', ...links })
   assert.deepEqual(JSON.parse(a!.headers!), { '##parent': 'p', '##child': `${parent.id}/3` })
   assert.deepEqual(consumer.finishAll(), ['p'])
   assertCountsAddUp(broker)

@@ -128,6 +128,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     ...(options.limits ? { limits: true } : {}),
     ...(options.partitionTags ? { partition_tags: true } : {}),
     ...(options.numberedBatches ? { numbered_batches: true } : {}),
+    ...(options.takenIds ? { taken_ids: true } : {}),
     ...(options.fastHeartbeats ? { fast_heartbeats: true } : {}),
     ...(options.declaredOnly ? { declared_only: options.declaredOnly } : {}),
     ...(options.declaredChannel ? { declared_channel: options.declaredChannel } : {}),
@@ -150,6 +151,7 @@ export interface Extensions {
   readonly limits?: boolean
   readonly partitionTags?: boolean
   readonly numberedBatches?: boolean
+  readonly takenIds?: boolean
   readonly fastHeartbeats?: boolean
   readonly declaredOnly?: 'all' | 'jobs' | undefined
   readonly declaredChannel?: string | undefined

@@ -140,7 +140,7 @@ export class Link {
     const { tracing, numberedBatches } = this.#host.options
     // A trace context or an id is left out of a message that has no room for it.
     const limits = tracing !== undefined || numberedBatches === true
-    const options = { ...this.#host.options, headers: true, limits }
+    const options = { ...this.#host.options, headers: true, takenIds: true, limits }
     let connection: Connection
     try {
       connection = await Connection.open(this.#target, options, signal)

@@ -19,6 +19,7 @@ import type { Load } from './pending.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { Publish } from './publish.ts'
 import { Rounds } from './rounds.ts'
+import { idTakenErrorOf } from './taken-ids.ts'
 
 const NOP = encodeNop()
 /**
@@ -259,6 +260,7 @@ export class Pipeline implements ConnectionHandler, Load {
    * publishes to other topics may still get their `OK`. Sending those again would duplicate them.
    */
   onServerError(error: ServerError): boolean {
+    if (error.serverCode === 'E_ID_TAKEN') return this.#onTaken(error)
     if (this.#failed === undefined && !this.#mayBeFollowedByOk(error)) {
       this.#onLastError(error)
       return false
@@ -267,6 +269,23 @@ export class Pipeline implements ConnectionHandler, Load {
     this.#failed ??= { error, commands: [] }
     const command = this.#commands.shift()
     if (command !== undefined) this.#failed.commands.push(command)
+    return true
+  }
+
+  /** A taken id is the result of one command. The connection stays open, and the later commands get their own. */
+  #onTaken(error: ServerError): boolean {
+    const command = this.#commands.peek()
+    // Only publishes without an id of the caller's share a command.
+    const isSingle = command !== undefined && !Array.isArray(command)
+    const refusal = isSingle ? idTakenErrorOf(command, error) : undefined
+    if (refusal === undefined) {
+      this.#unexpected(error.serverText)
+      return false
+    }
+    this.#commands.shift()
+    this.#rounds?.onResponse(undefined)
+    this.#handBack(command!, refusal)
+    if (this.#hold !== undefined && this.#hold.immediate === undefined) this.#endHold(false)
     return true
   }
 

@@ -1,4 +1,4 @@
-import { checkHeaders, encodeHeaders, HeaderError, isFallbackId } from '@tsq/protocol'
+import { checkHeaders, encodeHeaders, HeaderError, isFallbackId, SKIP_HEADER } from '@tsq/protocol'
 
 import { ArgumentError } from '../errors.ts'
 import { type PublishOptions, TRACE_HEADERS } from './publish-options.ts'
@@ -35,6 +35,7 @@ export function headersOf(
   inject?.(values)
   if (key !== undefined) values['##key'] = key
   if (id !== undefined) values['##id'] = id
+  if (options?.skipIfTaken === true) values[SKIP_HEADER] = 'true'
   if (ttlMs !== undefined) values['##ttl'] = String(ttlMs)
   if (wantsReceipt) values['##trace_id'] = '1'
   const isDelayedBatch = isBatch && delayMs !== undefined && delayMs !== 0

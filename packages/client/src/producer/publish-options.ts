@@ -24,10 +24,12 @@ export interface PublishOptions {
    */
   readonly key?: string | undefined
   /**
-   * Identifies the message. nsqd drops a second one with this id within the topic's `dedupe_for`.
-   * It must be unique in the topic, not only within a key, and a repeat must have the same key.
+   * Identifies the message within its topic. For the topic's `dedupe_for`, nsqd drops a repeat with
+   * this id, and refuses a message with this id and another body or key: see {@link IdTakenError}.
    */
   readonly id?: string | undefined
+  /** Makes a message whose id is taken a duplicate, even if its content differs. It needs an id. */
+  readonly skipIfTaken?: boolean | undefined
   /** The message's time to live, in ms. nsqd does not deliver it once that has passed. */
   readonly ttlMs?: number | undefined
   /** Minimum delay before the message is delivered, as with {@link Producer.publishDeferred}. */
@@ -64,6 +66,7 @@ const KNOWN: Readonly<Record<keyof PublishOptions, true>> = {
   signal: true,
   key: true,
   id: true,
+  skipIfTaken: true,
   ttlMs: true,
   delayMs: true,
   headers: true,
@@ -89,7 +92,11 @@ export function checkPublishOptions(options: PublishOptions, isBatch: boolean): 
     const instead = unknownOption(name, Object.keys(KNOWN), ADVICE)
     throw invalidArgument(`unknown publish option ${JSON.stringify(name)}; ${instead}`)
   }
-  const { key, id, headers } = options
+  const { key, id, headers, skipIfTaken = false } = options
+  if (typeof skipIfTaken !== 'boolean')
+    throw invalidArgument('the publish option skipIfTaken must be true or false')
+  if (skipIfTaken && (id ?? (options as PublishManyOptions).ids ?? headers?.['##id']) === undefined)
+    throw invalidArgument('the publish option skipIfTaken needs an id')
   if (typeof key === 'function' || typeof id === 'function')
     throw invalidArgument('the publish option key or id is a function; pass the string itself')
   if (headers !== undefined && headers !== null && !isOptions(headers))
@@ -103,7 +110,7 @@ const INHERITED = [
   {
     header: '##id',
     option: 'id',
-    effect: 'is dropped as a duplicate if the topic has seen that id',
+    effect: 'is refused, or is a duplicate, if the topic has seen that id',
   },
   { header: '##defer', option: 'delayMs', effect: 'is delayed' },
   { header: '##ttl', option: 'ttlMs', effect: 'can expire' },

@@ -112,7 +112,7 @@ const SHAPES = new Map<unknown, Shape>(
     retry: FOR_ENDED,
     rerun: FOR_ENDED,
     drop: FOR_ENDED,
-    add: shape(NEW_JOB, ['id'], BODIES),
+    add: shape({ ...NEW_JOB, skip_if_taken: boolean }, ['id'], BODIES),
     replace: shape({ ...NEW_JOB, after_run: boolean, if_id: messageId }, ['id'], BODIES),
     children: shape(
       {

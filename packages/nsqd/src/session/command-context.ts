@@ -1,3 +1,4 @@
+import type { TakenIds } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { SessionAuth } from '../auth/session-auth.ts'
@@ -46,6 +47,7 @@ export interface CommandContext {
   reply(frame: Buffer): void
   replyError(text: Buffer): void
   replyWhenAcked(command: PublishCommand, from?: number, receipt?: () => Buffer): void
+  replyUnlessTaken(command: PublishCommand, from: number, taken: TakenIds): void
 }
 
 /** What a consumer can ask to be told about its subscription. */

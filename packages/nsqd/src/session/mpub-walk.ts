@@ -1,5 +1,6 @@
 // Hot: one step for every message published in a batch.
 
+import type { TakenIds } from '@tsq/broker'
 import { ProtocolError, readUint32 } from '@tsq/protocol'
 
 import { type Input, SIZE_BYTES } from './input.ts'
@@ -42,6 +43,8 @@ export class MpubWalk {
   checkedOffset = 0
   /** Whether any of the checked headers asks for a delay. */
   hasDelays = false
+  /** For messages with their own headers: which of them were refused for their ids. */
+  taken: TakenIds | undefined
   #command = ''
   #index = 0
   #count = 0
@@ -55,6 +58,7 @@ export class MpubWalk {
     this.#command = command
     this.checkedOffset = offset
     this.hasDelays = false
+    this.taken = undefined
     this.offset = offset
     this.published = 0
     this.publishedOffset = offset

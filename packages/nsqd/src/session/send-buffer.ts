@@ -1,7 +1,13 @@
 // Hot: everything sent to a connection goes through here.
 
-import type { Lender, Publisher, PublishFailure } from '@tsq/broker'
-import { encodeError, encodeResponse, RESPONSE_OK, withPartitionTag } from '@tsq/protocol'
+import type { Lender, Publisher, PublishFailure, TakenIds } from '@tsq/broker'
+import {
+  encodeError,
+  encodeResponse,
+  RESPONSE_OK,
+  takenIdsText,
+  withPartitionTag,
+} from '@tsq/protocol'
 
 import { failedPublish, type PublishCommand } from './commands/publishing.ts'
 import type { Transport } from './transport.ts'
@@ -27,6 +33,8 @@ const SMALL_BYTES = 512
 interface Reply {
   frame: Buffer | undefined
   receipt: (() => Buffer) | undefined
+  /** Set for a single command that may have messages whose ids are taken. */
+  taken: TakenIds | undefined
   topic: Publisher | undefined
   /** The publishes span the sequence numbers from `from` to `position`, exclusive. */
   from: number
@@ -60,6 +68,11 @@ export interface SendBufferEvents {
  */
 export class SendBuffer {
   sendsPartitionTags = false
+  /**
+   * A client that does not know `E_ID_TAKEN` takes every error for the end of the connection, and sends
+   * its later publishes again. So for such a client, a taken id must end the connection.
+   */
+  closesAtTakenId = true
   readonly #transport: Transport
   readonly #events: SendBufferEvents
   /** Responses that are ready to send. */
@@ -131,9 +144,11 @@ export class SendBuffer {
     command: PublishCommand,
     from: number,
     receipt?: () => Buffer,
+    taken?: TakenIds,
   ): void {
     const position = topic.endSequence
-    if (this.#canMerge && this.#replyCount > 0 && receipt === undefined) {
+    const isPlain = receipt === undefined && taken === undefined
+    if (this.#canMerge && this.#replyCount > 0 && isPlain) {
       const last = this.#replies[(this.#replyHead + this.#replyCount - 1) % this.#replies.length]!
       if (last.topic === topic && last.command === command) {
         last.from = Math.min(last.from, from)
@@ -144,12 +159,13 @@ export class SendBuffer {
     }
     const reply = this.#pushReply()
     reply.receipt = receipt
+    reply.taken = taken
     reply.topic = topic
     reply.from = from
     reply.position = position
     reply.count = 1
     reply.command = command
-    this.#canMerge = receipt === undefined
+    this.#canMerge = isPlain
   }
 
   /** Lets the publishes that are still pending fail, so that the acknowledged ones behind them get their `OK`. */
@@ -193,6 +209,7 @@ export class SendBuffer {
       reply.topic = undefined
       reply.frame = undefined
       reply.receipt = undefined
+      reply.taken = undefined
       this.#replyHead = (this.#replyHead + 1) % this.#replies.length
       this.#replyCount -= 1
     }
@@ -206,10 +223,30 @@ export class SendBuffer {
       this.#withheldFailures?.forEach((failure, failed) => this.#events.onRefused(failed, failure))
       this.#withheldFailures = undefined
     }
+    const { command, receipt } = reply
+    const indexes = reply.taken?.indexes()
+    if (indexes !== undefined && indexes.length > 0) this.#pushTaken(command, indexes)
+    else if (command !== 'PUB_EXT' || topic.hasTakenIds !== true)
+      this.#pushStored(topic, receipt, reply.count)
+    else {
+      // Each of the forwarded messages is a command of its own.
+      for (let number = reply.from; number < reply.position; number++) {
+        if (topic.isTaken!(number)) this.#pushTaken(command, [0])
+        else this.#pushStored(topic, receipt, 1)
+      }
+    }
+  }
+
+  #pushStored(topic: Publisher, receipt: Reply['receipt'], count: number): void {
     const tag = this.sendsPartitionTags ? topic.partitionTag : undefined
-    if (tag !== undefined) this.#pushTagged(reply, tag)
-    else if (reply.receipt === undefined) this.#pushOks(reply.count)
-    else this.#responses.push(reply.receipt())
+    if (tag !== undefined) this.#pushTagged(receipt, count, tag)
+    else if (receipt === undefined) this.#pushOks(count)
+    else this.#responses.push(receipt())
+  }
+
+  #pushTaken(command: PublishCommand, indexes: readonly number[]): void {
+    this.#responses.push(encodeError(takenIdsText(command, indexes, this.closesAtTakenId)))
+    if (this.closesAtTakenId) this.#events.onPublishFailed()
   }
 
   #pushFailed({ command, count }: Reply, topic: Publisher, failure: PublishFailure): void {
@@ -236,7 +273,7 @@ export class SendBuffer {
     }
   }
 
-  #pushTagged({ receipt, count }: Reply, tag: number): void {
+  #pushTagged(receipt: Reply['receipt'], count: number, tag: number): void {
     if (receipt !== undefined) {
       this.#responses.push(withPartitionTag(receipt(), tag))
       return
@@ -305,6 +342,7 @@ export class SendBuffer {
       grown.push({
         frame: undefined,
         receipt: undefined,
+        taken: undefined,
         topic: undefined,
         from: 0,
         position: 0,

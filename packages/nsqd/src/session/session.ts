@@ -15,6 +15,7 @@ import {
   Switchover,
   type Topic,
   type Turn,
+  type TakenIds,
 } from '@tsq/broker'
 import {
   type BodyReader,
@@ -414,6 +415,7 @@ export class Session
     this.#identityBytes = bytes
     this.identity = identity
     this.#sendBuffer.sendsPartitionTags = identity.takesPartitionTags
+    this.#sendBuffer.closesAtTakenId = !identity.knowsTakenIds
     this.#heartbeat.start(this.heartbeatIntervalMs)
     if (!identity.takesFastHeartbeats) return
     const send = (): void => this.sendHeartbeat()
@@ -446,6 +448,14 @@ export class Session
     const topic = this.publishTargets.lastTopic
     this.#sendBuffer.replyWhenAcked(topic, command, from ?? topic.endSequence - 1, receipt)
     this.#changed()
+  }
+
+  /** Like {@link replyWhenAcked}, but responds with an error if nsqd has refused any of the messages for its id. */
+  replyUnlessTaken(command: PublishCommand, from: number, taken: TakenIds): void {
+    const topic = this.publishTargets.lastTopic
+    this.#sendBuffer.replyWhenAcked(topic, command, from, undefined, taken)
+    if (taken.hasKnown && this.#sendBuffer.closesAtTakenId) this.#fail(undefined)
+    else this.#changed()
   }
 
   reply(frame: Buffer): void {

@@ -31,7 +31,7 @@ test('they become headers, and a message with the id holds the schedule back unt
     await call(nsqd.httpAddress, 'POST', `/message/cancel?topic=t&publish_id=${query}`)
     assert.equal((await admin.runSchedule('s')).runs, runs)
   }
-  await call(nsqd.httpAddress, 'POST', `/pub?topic=t&id=${query}`, 'a duplicate')
+  await call(nsqd.httpAddress, 'POST', `/pub?topic=t&id=${query}&skip_if_taken=true`, 'a duplicate')
   assert.equal(nsqd.broker.find('t')!.intake.duplicateCount, 1)
 })
 

@@ -1,7 +1,7 @@
 // Publishes one batch of rows: keys in parallel, and each key's next row only after the previous one's OK.
 
-import { ArgumentError, type PublishOptions, ServerError } from '@tsq/client'
-import { encodeHeaders, RawJson, withLimitHint } from '@tsq/protocol'
+import { ArgumentError, IdTakenError, type PublishOptions, ServerError } from '@tsq/client'
+import { encodeHeaders, ID_TAKEN, RawJson, SKIP_HEADER, withLimitHint } from '@tsq/protocol'
 
 import type { Failure, Row } from '../sql/table.ts'
 import type { JobRouter } from './job-router.ts'
@@ -16,6 +16,8 @@ const INVALID_MESSAGE_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_
 /** nsqd's refusal of a delay, with the topic's limit. */
 const DELAY_TOO_LONG = /header ##defer \d+ out of range 0-(\d+)/
 const TOO_BIG = /message too big \d+ > (\d+)/
+
+const TAKEN = `${ID_TAKEN}: the id is taken by a message with other content; give the row another id, or add the header ${SKIP_HEADER} to skip it, ##replace to replace the pending job, or ##reuse if the id is free once its job has ended`
 
 /** A row that is in neither list stays in the outbox. */
 export interface BatchResult {
@@ -128,6 +130,8 @@ class Batch {
       limits.onDelayRefused(row.topic, Number(maxDelay))
       this.#result.delayLimits.set(row.topic, Number(maxDelay))
       this.#abortWhere((other) => this.#isTooDistant(other))
+    } else if (error instanceof IdTakenError) {
+      this.#result.invalid.push({ row, reason: TAKEN })
     } else if (isInvalidMessage(error)) {
       const text = error instanceof ServerError ? withLimitHint(error.message) : error.message
       const reason = text.replace('the option maxMessageBytes', '--max-msg-size')

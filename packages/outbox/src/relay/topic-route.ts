@@ -7,7 +7,7 @@
 
 import type { Cancellation, TopicNodes } from '@tsq/admin/api'
 import { judge, type Reply, type SearchResult, wasWaiting } from '@tsq/admin/search'
-import { ArgumentError, type ProducerPool, ServerError } from '@tsq/client'
+import { ArgumentError, IdTakenError, type ProducerPool, ServerError } from '@tsq/client'
 
 import type { Row } from '../sql/table.ts'
 import { cancels, supersedes } from './superseding.ts'
@@ -178,7 +178,9 @@ export class TopicRoute {
       return true
     } catch (thrown) {
       const error = thrown as Error
-      const isRefused = error instanceof ServerError && ROW_ERRORS.has(error.serverCode)
+      const isRefused =
+        error instanceof IdTakenError ||
+        (error instanceof ServerError && ROW_ERRORS.has(error.serverCode))
       if (isRefused || error instanceof ArgumentError || error.name === 'AbortError') throw error
       this.#onFailed(node, error)
       return false

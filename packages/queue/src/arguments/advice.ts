@@ -50,7 +50,7 @@ export const JOB_ADVICE: Advice = {
 
 export const CHILD_ADVICE: Advice = {
   ...JOB_ADVICE,
-  'id jobId taskId messageId idempotencyKey deduplication debounce singletonKey unique reuseId replace':
+  'id jobId taskId messageId idempotencyKey deduplication debounce singletonKey unique reuseId skipIfTaken replace':
     "nsqd names a child; the parent's id makes the whole add safe to repeat",
   children: "a child has none; let the parent's handler add the next stage",
   'queueName queue': "a child is in its parent's queue",

@@ -120,8 +120,10 @@ export function checkTopic(target: string | TypedTopic): string {
 
 /** @throws {ArgumentError} */
 export function checkEventOptions(options: EventOptions): void {
-  checkNames(options, ['id', 'key', 'delay', 'headers'], PUBLISH_ADVICE)
-  const { headers } = options
+  checkNames(options, ['id', 'skipIfTaken', 'key', 'delay', 'headers'], PUBLISH_ADVICE)
+  const { id, headers, skipIfTaken = false } = options
+  if (typeof skipIfTaken !== 'boolean') refuse('skipIfTaken must be true or false')
+  if (skipIfTaken && id === undefined) refuse('skipIfTaken needs an id')
   if (headers !== undefined && !isOptions(headers))
     refuse(`headers must be a plain object, not ${kindOf(headers)}`)
 }

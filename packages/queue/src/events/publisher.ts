@@ -10,6 +10,7 @@ import { jsonText } from '@tsq/protocol/calls'
 import { delayMsOf } from '../arguments/delay.ts'
 import { ROUTING_KEY } from '../connection/client-symbols.ts'
 import { type Clients, type ConnectorEvents, QueueConnector } from '../connector.ts'
+import { asEventError } from '../taken-ids.ts'
 import { checkEventOptions, checkTopic, labelOf } from './arguments.ts'
 import type { EventBusOptions, EventOptions } from './types.ts'
 
@@ -43,17 +44,20 @@ export class EventPublisher {
     const options = {
       // The producer repeats a publish whose connection has failed, and nsqd must recognize that.
       id: id ?? (headers?.['##id'] === undefined ? fallbackIdOf(randomUUID()) : undefined),
+      skipIfTaken: given.skipIfTaken,
       key,
       headers,
       delayMs: delayMs || undefined,
       [ROUTING_KEY]: key ?? routingKeyOf(reading.rules, { topic, id, body }),
     }
     const parsed = isTyped ? parseExactJson(body as string) : undefined
-    await producers!.use((producer) =>
-      isTyped
-        ? producer.publishJson(target, parsed, options)
-        : producer.publish(topic, body, options),
-    )
+    await producers!
+      .use((producer) =>
+        isTyped
+          ? producer.publishJson(target, parsed, options)
+          : producer.publish(topic, body, options),
+      )
+      .catch((error: unknown) => Promise.reject(asEventError(error)))
 
     if (reading.rules !== undefined) this.#check(topic, reading, { id, key })
     else this.#check(topic, await this.#keys.readCreated(topic), { id, key })

@@ -10,8 +10,13 @@ export type EventBusOptions = Pick<
 
 /** The options of one event. The bus emits a `warning` if the topic's settings ignore a `key` or an `id`. */
 export interface EventOptions {
-  /** Identifies the event for `dedupe_by`, in place of an id in its body. */
+  /**
+   * Identifies the event for `dedupe_by`, in place of an id in its body. A repeat is stored once, and
+   * another event with this id is refused with an `IdTakenError`.
+   */
   readonly id?: string | number | undefined
+  /** Makes an event whose `id` is taken a duplicate, even if its content differs. */
+  readonly skipIfTaken?: boolean | undefined
   /** The key for `order_by`, in place of a key in its body. */
   readonly key?: string | number | undefined
   /** How long the event waits, or when it is due. A delayed event is exempt from its key's order. */

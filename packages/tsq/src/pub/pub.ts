@@ -4,6 +4,7 @@ import { createReadStream } from 'node:fs'
 
 import {
   HandshakeError,
+  IdTakenError,
   Producer,
   type ProducerOptions,
   type PublishOptions,
@@ -86,7 +87,13 @@ const pubOptions = defineOptions({
     flag: 'id',
     default: '',
     group: MESSAGE,
-    doc: 'deduplication id of a single message: a repeat is not stored again, unless the topic has another dedupe_by. It must be unique in the topic, not only within a key, and a repeat must have the same key',
+    doc: 'deduplication id of a single message: a repeat is not stored again, and another message with this id is refused, unless the topic has another dedupe_by',
+  }),
+  skipIfTaken: boolean({
+    flag: 'skip-if-taken',
+    default: false,
+    group: MESSAGE,
+    doc: 'succeed without storing the message if its --id is taken, even by other content',
   }),
   ttlMs: duration({
     flag: 'ttl',
@@ -146,11 +153,15 @@ export const pub = defineVerb({
   },
 })
 
-function problemOf({ files, id }: PubOptions, words: readonly string[]): string | undefined {
+function problemOf(
+  { files, id, skipIfTaken }: PubOptions,
+  words: readonly string[],
+): string | undefined {
   const count = files.length + words.length
   if (count === 0) return 'missing <message>: give a body, or --file (- for standard input)'
   if (files.length > 0 && words.length > 0) return 'give <message> or --file, not both'
   if (files.indexOf('-') !== files.lastIndexOf('-')) return '--file=- can be given only once'
+  if (skipIfTaken && id === '') return '--skip-if-taken needs --id'
   return id !== '' && count > 1 ? '--id is for a single message' : undefined
 }
 
@@ -176,13 +187,20 @@ async function readBody(file: string, isBinary: boolean): Promise<Buffer> {
   )
 }
 
-function messageOptions({ key, id, ttlMs, headers }: PubOptions): PublishOptions {
+function messageOptions({ key, id, skipIfTaken, ttlMs, headers }: PubOptions): PublishOptions {
   return {
     key: key || undefined,
     id: id || undefined,
+    skipIfTaken,
     ttlMs: Math.round(ttlMs) || undefined,
     headers: Object.fromEntries(headers.map(parseHeader)),
   }
+}
+
+function takenIdText({ code, ids }: IdTakenError): string {
+  const advice =
+    'give another --id, or add --skip-if-taken to skip it; in a queue, --header "##reuse: true" uses an id again once its job has ended, and --header "##replace: <unique token>" replaces the pending job'
+  return `${code}: the id ${JSON.stringify(ids[0])} is taken by a message with other content, so nothing was published; ${advice}`
 }
 
 function parseHeader(header: string): [name: string, value: string] {
@@ -224,6 +242,8 @@ async function publish(
   const failure = await publishPipelined(bodies, (body) => producer.publish(topic, body, options))
   if (failure === undefined) return
   const { cause, progress } = failure
+  if (cause instanceof IdTakenError && progress === undefined)
+    throw new Error(takenIdText(cause), { cause })
   const reason = cause instanceof ServerError ? withLimitHint(cause.message) : cause.message
   if (progress !== undefined) throw new Error(`${reason}; ${progress}`, { cause })
   if (cause instanceof HandshakeError && cause.code === 'ERR_AUTH_REQUIRED')

@@ -131,8 +131,10 @@ test('userHeaders can be passed on, and passing on an id is reported', async (t)
     await producer.publish('shop', 'shipped', { headers: message.userHeaders })
     await producer.publish('other', 'x', { headers: message.headers, id: 'e2' })
     assert.equal(warn.mock.callCount(), 0)
-    for (const body of ['a', 'b'])
-      await producer.publish('shop', body, { headers: { ...message.headers } })
+    for (const body of ['a', 'b']) {
+      const forwarding = producer.publish('shop', body, { headers: { ...message.headers } })
+      await assert.rejects(forwarding, { code: 'ID_TAKEN' })
+    }
   }
   assert.equal(warn.mock.callCount(), 1)
   assert.match(String(warn.mock.calls[0]!.arguments[0]), /shop has ##id .* duplicate/)

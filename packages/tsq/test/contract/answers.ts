@@ -1,6 +1,7 @@
 // Reduces results to what must be equal everywhere. Message ids, times and the names of nodes are not.
 
 import { AdminError } from '@tsq/admin/api'
+import { IdTakenError } from '@tsq/client'
 import type { FoundJob } from '@tsq/queue'
 
 import type { Data } from './script.ts'
@@ -59,6 +60,7 @@ export function failureOf(error: unknown): Answer {
 
 /** The code of the server, if there is one, since `Admin` and a pool wrap it in different ways. */
 function codeOf(error: unknown): string {
+  if (error instanceof IdTakenError) return `${error.code} at ${error.indexes.join()}`
   if (error instanceof AdminError && error.code === 'INCOMPLETE') {
     const codes = new Set(error.result?.failed.map(({ code }) => code))
     if (codes.size > 0) return [...codes].toSorted().join()

@@ -29,6 +29,9 @@ test('tsq pub gives a message its key, id, time to live and headers', async () =
     messages.map(({ headers }) => headers),
     [{ source: 'web', a: '', '##key': 'c7', '##id': 'i', '##ttl': '60000' }],
   )
+  await assert.rejects(pub('--id=i', 't', 'y'), /ID_TAKEN: the id "i" is taken .*--skip-if-taken/)
+  await pub('--id=i', '--skip-if-taken', 't', 'y')
+  await assert.rejects(pub('--skip-if-taken', 't', 'y'), /--skip-if-taken needs --id/)
   await assert.rejects(pub('--id=i', 't', 'x', 'y'), /--id is for a single message/)
   await assert.rejects(pub('--header=source', 't', 'x'), /--header must be "name: value"/)
 })

@@ -21,7 +21,8 @@ test('a job sees its id, and an id stays taken for the whole of a 14-day delay',
   const { id } = await queue.add('now')
   assert.deepEqual(await queue.add('a', { id: 'x', delay: '14d' }), { id: 'x', status: 'added' })
   await broker.advance(13 * DAY_MS)
-  assert.equal((await queue.add(2, { id: 'x' })).status, 'duplicate')
+  assert.equal((await queue.add('a', { id: 'x', delay: '1d' })).status, 'duplicate')
+  await assert.rejects(queue.add(2, { id: 'x' }), { code: 'ID_TAKEN' })
   const found = await queue.find('x')
   assert.deepEqual([found?.state, found?.data, ids], ['delayed', 'a', [id]])
   assert.ok(found!.due! > new Date(Date.now() + 13 * DAY_MS))
@@ -59,8 +60,11 @@ test('overlapping calls for an id have the results of awaited ones', async (t) =
       return [queue.cancel(id), pending.delete(id) ? 'cancelled' : 'not_found']
     const replace = action === 'replace'
     if (replace || !isPending) pending.set(id, data)
-    const call = queue.add(data, { id, replace, delay: '1d' }).then(({ status }) => status)
-    return [call, isPending ? (replace ? 'replaced' : 'duplicate') : 'added']
+    const call = queue.add(data, { id, replace, delay: '1d' }).then(
+      ({ status }) => status,
+      ({ code }: { code: string }) => code,
+    )
+    return [call, isPending ? (replace ? 'replaced' : 'ID_TAKEN') : 'added']
   })
   for (const [id, data] of pending) calls.push([queue.find(id).then((job) => job?.data), data])
   assert.deepEqual(
@@ -256,7 +260,7 @@ test('a bulk keeps its order, and each job has an id and a result', async (t) =>
   assert.equal((await queue.find(plain[1_200]!.id))?.data, 1_200)
   const mixed = await queue.addBulk([
     { data: 'a', id: 'x' },
-    { data: 'b', id: 'x' },
+    { data: 'a', id: 'x' },
     { data: 'c', id: 'x', replace: true },
     { data: 'd' },
   ])
@@ -504,8 +508,8 @@ test('of overlapping adds behind a cancellation in the outbox, only the first be
     return [...rows]
   }
   const queue = (await setUp(t)).open({ outbox: { db: { query } } })
-  const jobs = [1, 2].map((data) => ({ data, id: 'x' }))
-  const single = await Promise.all(jobs.map(({ data, id }) => queue.add(data, { id })))
+  const jobs = [1, 2].map((data) => ({ data, id: 'x', skipIfTaken: true }))
+  const single = await Promise.all(jobs.map(({ data, ...options }) => queue.add(data, options)))
   rows.length = 1
   for (const results of [single, await queue.addBulk(jobs)])
     assert.deepEqual(

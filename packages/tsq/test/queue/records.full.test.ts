@@ -244,7 +244,7 @@ test('the rerun of a cancelled job holds its id', async (t) => {
   await queue.cancel('a')
   await queue.rerun('a')
   await broker.advance(1_000)
-  assert.deepEqual([seen, (await queue.add(2, { id: 'a' })).status], [[1], 'duplicate'])
+  assert.deepEqual([seen, (await queue.add(1, { id: 'a' })).status], [[1], 'duplicate'])
 })
 
 test('the rerun of a job without an id of its own goes by the same id', async (t) => {

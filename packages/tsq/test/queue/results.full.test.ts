@@ -328,10 +328,10 @@ for (const [orderBy, key, returned] of [
     const add = async (data: number) => (await queue.add(data, { id: 'a', key })).status
     await add(1)
     await started(queue, 'a')
-    assert.equal(await add(2), 'duplicate')
+    await assert.rejects(add(2), { code: 'ID_TAKEN' })
     const first = queue.result('a').catch(({ reason }: { reason: unknown }) => reason)
     await queue.cancel('a', { running: true })
-    assert.deepEqual([await add(3), await add(4)], ['added', 'duplicate'])
+    assert.deepEqual([await add(3), await add(3)], ['added', 'duplicate'])
     await aborted.opened
     mayEnd.open()
     assert.deepEqual([await first, await queue.result('a')], [returned ?? 'cancelled', 3])

@@ -122,6 +122,6 @@ test('a replacement adds its job on the node to which a plain add of its id goes
   for (let i = 0; i < 12; i++) {
     const job = { id: `job-${i}`, key: i % 2 === 0 ? `key-${i}` : undefined }
     assert.equal((await queue.add(1, { ...job, replace: true })).status, 'added')
-    assert.equal((await queue.add(2, job)).status, 'duplicate')
+    assert.equal((await queue.add(1, job)).status, 'duplicate')
   }
 })

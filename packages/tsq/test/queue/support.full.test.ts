@@ -29,7 +29,7 @@ test('with reuseId, an id is taken only while its job is pending', async (t) => 
   const seen: unknown[] = []
   queue.work(({ data }) => seen.push(data))
   await reaches('sync', 'finished')
-  assert.equal((await queue.add(3, { id: 'sync' })).status, 'duplicate')
+  await assert.rejects(queue.add(3, { id: 'sync' }), { code: 'ID_TAKEN' })
   assert.equal(await sync(4), 'added')
   await reaches('sync', 'finished')
   assert.deepEqual(seen, [1, 4])

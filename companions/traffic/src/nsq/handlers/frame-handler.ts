@@ -101,7 +101,8 @@ export class FrameHandler {
         session.account.unmatchedErrors += 1
       this.#hasFailed = true
       session.events.describeResponse(at)
-    } else this.#describeSettled(event, text)
+    } else if (code === 'E_ID_TAKEN') session.events.describeResponse(at)
+    else this.#describeSettled(event, text)
     event.reason = code
     event.text = text.slice(codeEnd + 1)
     session.events.emit()

@@ -51,6 +51,7 @@ const DENIAL_ADVICE: Readonly<Record<DenialCode, Advice>> = {
   E_LEASE_LOST: 'none',
   E_REQ_FAILED: 'none',
   E_TOUCH_FAILED: 'none',
+  E_ID_TAKEN: 'none',
 }
 
 /** The connections that nodes have refused for reasons of their own. */

@@ -10,7 +10,15 @@ import {
 
 import * as json from '../../json-codec.ts'
 import { type Refusal, REFUSALS, type Target } from '../peers/messages.ts'
-import { BatchReader, DUPLICATE, KIND, NOT_FOUND, RESULT_BYTES, WAS_PENDING } from './batch.ts'
+import {
+  BatchReader,
+  DUPLICATE,
+  KIND,
+  NOT_FOUND,
+  RESULT_BYTES,
+  TAKEN,
+  WAS_PENDING,
+} from './batch.ts'
 
 const NO_REFUSALS = json.toBytes(REFUSALS, [])
 const OUTDATED = 'the topic was deleted, or its partition count is changing'
@@ -70,6 +78,7 @@ export async function appendBatch(
         const first = from ?? (part.endSequence > next ? next : Infinity)
         if (first < (awaited.get(part) ?? Infinity)) awaited.set(part, first)
         if (from === undefined) result = NOT_FOUND
+        else if (isChecked(target, reader) && part.intake.wasTaken) result = TAKEN
         else if (reader.kind === KIND.withHeaders)
           result = storedSequenceOf(part, next) ?? DUPLICATE
         else if (part.endSequence > next) result = part.intake.sequenceFrom(next)
@@ -124,6 +133,11 @@ function refusedByFilters(
     else if (accepted.has(sender)) reasons.set(sender, reason)
   }
   return reasons
+}
+
+/** Whether a message's id is compared with the message that holds it. */
+function isChecked({ channel }: Target, { kind }: BatchReader): boolean {
+  return kind === KIND.probeWithHeaders || (kind === KIND.withHeaders && channel === undefined)
 }
 
 function isPublish({ kind }: BatchReader): boolean {

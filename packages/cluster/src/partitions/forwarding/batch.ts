@@ -6,6 +6,7 @@
 // response => (result(float64) idPrefix(uint32))* JSON [ refusal ]
 //
 // There is one result for each message: its sequence number, 0 for a duplicate, or -n for the nth refusal.
+// The result 0.25 refuses only its own message, whose id belongs to other content. A node that does not know it sees a duplicate.
 // A probe is a message that is only looked up in the deduplication window. Its result is 1 if it is not a duplicate.
 // With `track_ids`, a probe that supersedes a message is stored. The two kinds of replacement need the feature `jobs`. Their result
 // is 0.5 higher if an earlier message was pending, so 0.5 itself means that it is running.
@@ -29,6 +30,7 @@ export const KIND = {
 export type MessageKind = (typeof KIND)[Exclude<keyof typeof KIND, 'target' | 'withdrawn'>]
 export const DUPLICATE = 0
 export const NOT_FOUND = 1
+export const TAKEN = 0.25
 export const WAS_PENDING = 0.5
 export const PREFIX_OFFSET = 8
 export const RESULT_BYTES = 12

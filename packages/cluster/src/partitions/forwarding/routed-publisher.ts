@@ -20,7 +20,7 @@ import {
   writeMessageId,
 } from '@tsq/protocol'
 
-import { DUPLICATE, KIND, type MessageKind, WAS_PENDING } from './batch.ts'
+import { DUPLICATE, KIND, type MessageKind, TAKEN, WAS_PENDING } from './batch.ts'
 import type { Forwarder } from './forwarder.ts'
 import { IdQueue, type QueueOwner, type SharedIds, type WaitingPublish } from './id-queue.ts'
 import type { Sender } from './sender.ts'
@@ -72,6 +72,9 @@ export class RoutedPublisher implements Publisher, QueueOwner {
   readonly id = (lastId = (lastId + 1) >>> 0)
   readonly name: TopicName
   readonly intake = this
+  /** Only a leader can tell. See {@link isTaken}. */
+  readonly wasTaken = false
+  hasTakenIds = false
   failedNumber = Infinity
   partitionTag: number | undefined
   readonly #routes: Routes
@@ -260,6 +263,10 @@ export class RoutedPublisher implements Publisher, QueueOwner {
     this.#waiter = waiter
   }
 
+  isTaken(number: number): boolean {
+    return this.#results[number - this.#firstNumber] === TAKEN
+  }
+
   receiptOf(number: number): Receipt | undefined {
     const sequence = Math.floor(this.#results[number - this.#firstNumber]!)
     if (sequence === DUPLICATE) return undefined
@@ -274,6 +281,7 @@ export class RoutedPublisher implements Publisher, QueueOwner {
     const results = this.#results
     this.#idPrefixes[number - this.#firstNumber] = idPrefix
     results[number - this.#firstNumber] = sequence
+    if (sequence === TAKEN) this.hasTakenIds = true
     while ((results[this.#storedNumber - this.#firstNumber] ?? PENDING) !== PENDING) {
       this.#storedNumber += 1
     }

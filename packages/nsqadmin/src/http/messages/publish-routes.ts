@@ -20,6 +20,9 @@ const MAX_MESSAGE_BYTES = 1024 * 1024
 /** The size of a message in base64, with room for the other fields. */
 const MAX_REQUEST_BYTES = 2 * MAX_MESSAGE_BYTES
 
+const TAKEN_ID =
+  'nothing was published, because the id is taken by a message with other content; change the header ##id, or add the header ##skip_if_taken with the value true to skip the message; in a queue, ##reuse uses an id again once its job has ended, and ##replace replaces the pending job'
+
 export const PUBLISH_FIELDS = ['topic', 'node', 'body', 'body_base64', 'defer_ms', 'key', 'headers']
 
 /** `POST /api/publish`: one message to one node. */
@@ -143,6 +146,8 @@ async function publishTo(
     await cluster.api.post(node, '/pub', params, body, headers?.httpHeaders)
     return { node, kind: 'nsqd', ok: true }
   } catch (error) {
+    if (error instanceof SourceError && error.serverCode === 'ID_TAKEN')
+      throw new HttpError(409, 'ID_TAKEN', {}, TAKEN_ID)
     // Only one node was asked, so its refusal is an error and not a warning.
     if (error instanceof SourceError) throw new HttpError(502, `UPSTREAM_ERROR: ${error.message}`)
     throw error

@@ -34,6 +34,7 @@ const OPTIONS = new Map([
   ['##retry', 'retry'],
   ['##max_run_time', 'maxRunTime'],
   ['##reuse', 'reuseId'],
+  ['##skip_if_taken', 'skipIfTaken'],
   ['##ttl', 'ttl'],
 ])
 

@@ -1,7 +1,14 @@
 import type { ResponseBody } from '@tsq/admin/responses'
-import { storedSequenceOf } from '@tsq/broker'
-import { bodyText, HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import { isObject } from '@tsq/protocol'
+import { storedSequenceOf, TakenIds } from '@tsq/broker'
+import {
+  bodyText,
+  HttpError,
+  HttpReply,
+  type HttpRequest,
+  JSON_TYPE,
+  type Route,
+} from '@tsq/daemon'
+import { ID_TAKEN, isObject, SKIP_HEADER } from '@tsq/protocol'
 
 import { publishExtMessage } from '../../session/ext-message.ts'
 import type { HttpHost } from '../host.ts'
@@ -17,6 +24,7 @@ import {
   refusalRecorder,
   topicFor,
 } from './publish-routes.ts'
+import { takenIdsDetail } from './taken-ids.ts'
 
 const MAX_MESSAGES = 1_000
 /** Over three times what the most messages with the most headers have, since a header may be a list or an object. */
@@ -35,7 +43,7 @@ export function batchRoute(nsqd: HttpHost): Route {
     maxBodyBytes: limits.maxBodySize,
     bodyTooBig: { status: 413, message: 'BODY_TOO_BIG' },
     onError: refusalRecorder(nsqd),
-    handle: async (request): Promise<ResponseBody<'PublishedBatch'>> => {
+    handle: async (request): Promise<ResponseBody<'PublishedBatch'> | HttpReply> => {
       const name = params.topic(request)
       const hasEvents = params.durable(request)
       if (params.declared(request)) checkDeclared(nsqd, name)
@@ -49,10 +57,12 @@ export function batchRoute(nsqd: HttpHost): Route {
         orRefuse(nsqd, name, () => topic.intake.refuseIf!(reason, messages.length))
       }
       let from = Infinity
+      const taken = new TakenIds()
       const sequences = orRefuse(nsqd, name, () =>
         messages.map(({ bytes, delayMs }) => {
           const next = topic.endSequence
           from = Math.min(from, publishExtMessage(topic, bytes, 0, bytes.length, delayMs))
+          taken.note(topic)
           return storedSequenceOf(topic, next)
         }),
       )
@@ -61,9 +71,18 @@ export function batchRoute(nsqd: HttpHost): Route {
         const id = sequence === undefined ? undefined : topic.receiptOf(sequence)?.id
         return { duplicate: id === undefined, id }
       })
-      return { results }
+      const indexes = taken.indexes()
+      return indexes.length === 0 ? { results } : refusalOf(results, indexes)
     },
   }
+}
+
+/** The field is not called `results`, by which clients know a request that they must repeat. */
+function refusalOf(results: readonly object[], indexes: readonly number[]): HttpReply {
+  const messages = [...results]
+  for (const index of indexes) messages[index] = { duplicate: false, taken: true }
+  const body = JSON.stringify({ message: ID_TAKEN, detail: takenIdsDetail(indexes), messages })
+  return new HttpReply({ status: 409, contentType: JSON_TYPE, body })
 }
 
 function entriesOf(request: HttpRequest): Readonly<Record<string, unknown>>[] {
@@ -88,17 +107,29 @@ function entriesOf(request: HttpRequest): Readonly<Record<string, unknown>>[] {
 
 function messageOf(
   request: HttpRequest,
-  { id, key, defer = 0, ...content }: Readonly<Record<string, unknown>>,
+  {
+    id,
+    key,
+    defer = 0,
+    skip_if_taken: skips = false,
+    ...content
+  }: Readonly<Record<string, unknown>>,
   limits: PublishLimits,
   topic: string,
 ): { bytes: Buffer; delayMs: number } {
   if ([id, key].some((one) => one !== undefined && typeof one !== 'string'))
     throw invalidBody("a message's id and key must be strings")
+  if (typeof skips !== 'boolean') throw invalidBody('skip_if_taken must be true or false')
   const isScalar = typeof defer === 'string' || typeof defer === 'number'
   const delayMs = isScalar ? deferParameter.parse(`${defer}`, 'defer', request) : Number.NaN
   if (delayMs !== 0) checkDefer(delayMs, limits.maxDeferMs(topic))
   const { body, headers } = contentOf(content, RESERVED)
-  const json = encodeHeaders({ ...headers, ...(key !== undefined && { '##key': key }), '##id': id })
+  const json = encodeHeaders({
+    ...headers,
+    ...(key !== undefined && { '##key': key }),
+    ...(skips && { [SKIP_HEADER]: 'true' }),
+    '##id': id,
+  })
   return { bytes: extMessage(json, body, limits, topic), delayMs }
 }
 

@@ -7,10 +7,11 @@ import {
   PublishFailure,
   type Steps,
   storedSequenceOf,
+  TakenIds,
   TopicFull,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import { type ChannelName, type TopicName } from '@tsq/protocol'
+import { type ChannelName, ID_TAKEN, SKIP_HEADER, type TopicName } from '@tsq/protocol'
 
 import { excessiveDelay } from '../../options/time-limits.ts'
 import { publishExtMessage } from '../../session/ext-message.ts'
@@ -27,6 +28,7 @@ import type { HttpHost } from '../host.ts'
 import { type Batch, checkBinary, splitLines } from './mpub-body.ts'
 import { channelOf, checkDeclared, checkExisting, paramsOf, topicOf } from '../params.ts'
 import { PublishWarnings } from './publish-warnings.ts'
+import { takenIdError } from './taken-ids.ts'
 
 const pub = paramsOf('POST /pub')
 const mpub = paramsOf('POST /mpub')
@@ -34,6 +36,7 @@ const PUB_HEADERS: readonly HeaderParameter[] = [
   { read: pub.headers_json },
   { header: '##key', read: pub.key },
   { header: '##id', read: pub.id },
+  { header: SKIP_HEADER, read: (request) => (pub.skip_if_taken(request) ? 'true' : undefined) },
   { header: '##ttl', read: pub.ttl },
   { header: '##priority', read: pub.priority },
 ]
@@ -92,7 +95,9 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
             : publishExtMessage(topic, extended, 0, extended.length, delayMs || undefined),
         )
         const sequence = pub.answer(request) ? storedSequenceOf(topic, next) : undefined
-        return acknowledged(nsqd, topic, from, sequence)
+        const mayBeTaken = topic.intake.wasTaken || topic.isTaken !== undefined
+        const taken = extended !== undefined && mayBeTaken ? TakenIds.ofLast(topic) : undefined
+        return acknowledged(nsqd, topic, from, sequence, taken)
       },
     },
     {
@@ -123,6 +128,8 @@ export function refusalRecorder(nsqd: HttpHost): NonNullable<Route['onError']> {
     // This is not a lost publish. The client asked for the check, and will declare its queue again
     // and retry.
     if (message === 'IDS_NOT_TRACKED') return
+    // Nor is a taken id a fault of the node or the client. It is an answer, like a duplicate.
+    if (message === ID_TAKEN) return
     const reason = status === 401 || status === 403 ? 'unauthorized' : 'invalid'
     nsqd.flow.refusals.rejected(requestedTopic(request), reason, message)
   }
@@ -242,7 +249,9 @@ function* publishBody(
   const topic = topicFor(nsqd, name, mpub.durable(request))
   if (batch.count === 0) return 'OK'
   const from = yield* publishBatch(nsqd, topic, batch, extended)
-  return acknowledged(nsqd, topic, from)
+  // Only a batch of one message can have an id.
+  const mayHaveId = extended !== undefined && batch.count === 1
+  return acknowledged(nsqd, topic, from, undefined, mayHaveId ? TakenIds.ofLast(topic) : undefined)
 }
 
 /**
@@ -291,12 +300,14 @@ function extBatch(headers: Buffer, batch: Batch, limits: PublishLimits, topic: s
  * Resolves to the response once everything published since `from` is as durable as the topic asks.
  *
  * @param idSequence the sequence number of the message whose id replaces `OK`.
+ * @param taken for a single message that is refused if its id belongs to other content.
  */
 export function acknowledged(
   nsqd: HttpHost,
   topic: Publisher,
   from: number,
   idSequence?: number,
+  taken?: TakenIds,
 ): Promise<string> {
   const to = topic.endSequence
   return new Promise((resolve, reject) => {
@@ -305,6 +316,7 @@ export function acknowledged(
         const outcome = topic.intake.outcomeOf(from, to)
         if (outcome === 'pending') topic.intake.awaitAck(waiter)
         else if (outcome !== 'acknowledged') reject(refusal(nsqd, topic.name, outcome))
+        else if (taken !== undefined && taken.indexes().length > 0) reject(takenIdError())
         else
           resolve((idSequence === undefined ? undefined : topic.receiptOf(idSequence)?.id) ?? 'OK')
       },

@@ -1,7 +1,16 @@
 // The JSON bodies that the documents list: nsqd's responses, which `@tsq/admin` declares because it
 // reads them, and the requests. Only the generators of the documents load this file.
 
-import { annotated, integer, list, map, object, type Schema, text } from '@tsq/admin/fields'
+import {
+  annotated,
+  boolean,
+  integer,
+  list,
+  map,
+  object,
+  type Schema,
+  text,
+} from '@tsq/admin/fields'
 import { RESPONSES, SCHEDULE_DEFINITION_FIELDS, SETTINGS_COPY_FIELDS } from '@tsq/admin/responses'
 import { SETTINGS } from '@tsq/broker'
 
@@ -48,6 +57,7 @@ const REQUESTS = {
             body_base64: text('The body in Base64.'),
             headers: map('Message headers, such as `name` and `##priority`.'),
             id: text('As for `/pub`.'),
+            skip_if_taken: boolean('As for `/pub`.'),
             key: text('As for `/pub`.'),
             defer: text('As for `/pub`.'),
           },

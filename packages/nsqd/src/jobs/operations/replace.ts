@@ -5,6 +5,7 @@ import {
   maxDeferMs,
   PublishFailure,
   storedSequenceOf,
+  TakenIds,
   type Topic,
   type TopicPart,
   whenStored,
@@ -14,11 +15,13 @@ import {
   bodyOf,
   FAMILY_HEADER,
   HeaderError,
+  ID_TAKEN,
   isObject,
   type JobAnswer,
   MAX_HEADERS_BYTES,
   parseExactJson,
   type ReplaceCall,
+  SKIP_HEADER,
   stringifyExactJson,
   withHeaders,
 } from '@tsq/protocol'
@@ -62,13 +65,14 @@ export interface Replacement extends Pick<
   readonly ttl: string | undefined
   /** Whether the body is a family, whose size has been checked. */
   readonly isFamily?: boolean
+  readonly skip_if_taken?: boolean | undefined
 }
 
 export async function replace(host: JobHost, topic: Topic, call: ReplaceCall): Promise<JobAnswer> {
   return replacedAnswer(await replaceMessage(host, topic, newMessageOf(host, topic, call)))
 }
 
-/** Stores a job, unless its publish id is taken. */
+/** Stores a job, unless its publish id is taken. It is then a duplicate, or is refused if its content differs. */
 export async function add(host: JobHost, topic: Topic, call: AddCall): Promise<JobAnswer> {
   const job = newMessageOf(host, topic, call)
   const message = messageOf(job, '##once', host.options.maxMsgSize)
@@ -78,7 +82,9 @@ export async function add(host: JobHost, topic: Topic, call: AddCall): Promise<J
     const next = publisher.endSequence
     const from = publisher.intake.publishWithHeaders(message, 0, message.length, job.delayMs)
     const sequence = storedSequenceOf(publisher, next)
+    const taken = TakenIds.ofLast(publisher)
     await whenStored(publisher.intake, Math.min(from, next), publisher.endSequence)
+    if (taken.indexes().length > 0) throw takenId(call.id)
     const receipt = sequence === undefined ? undefined : publisher.receiptOf(sequence)
     if (receipt !== undefined) return done('added', { message_id: receipt.id })
     return { outcome: 'unchanged', scope: 'cluster', result: 'duplicate' }
@@ -153,6 +159,7 @@ function headersOf(replacement: Replacement, directive: Directive): string {
     [directive]: replacement.token ?? randomUUID(),
     [FAMILY_HEADER]: replacement.isFamily === true ? 'true' : undefined,
     '##after': replacement.after_run === true ? 'true' : undefined,
+    [SKIP_HEADER]: replacement.skip_if_taken === true ? 'true' : undefined,
     '##expects': replacement.if_id,
     '##key': replacement.key,
     '##ttl': replacement.ttl,
@@ -185,6 +192,13 @@ function parseHeaders(text: string): object {
     // Refused below.
   }
   throw invalidHeader('headers are not a JSON object')
+}
+
+function takenId(id: string): CallError {
+  const advice =
+    'give the job another id, add skip_if_taken to skip it, use the call replace, or add the header ##reuse if the id is free once its job has ended'
+  const detail = `the id ${JSON.stringify(id)} is taken by a job with other content; ${advice}`
+  return new CallError(409, ID_TAKEN, detail)
 }
 
 function invalidHeader(problem: string): CallError {

@@ -1,5 +1,6 @@
 // Hot: walks the sizes of every message published in a batch.
 
+import { TakenIds } from '@tsq/broker'
 import {
   isBatchId,
   MAX_NUMBERED_MESSAGES,
@@ -85,8 +86,10 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
       from = topic.intake.publishMany(bytes, start, some, bodyBytes, isContinued)
     } else {
       const delayMs = walk.hasDelays ? undefined : 0
+      const taken = (walk.taken ??= new TakenIds())
       forEachMessage(bytes, start, end, (message, next) => {
         from = Math.min(from, publishExtMessage(topic, bytes, message, next, delayMs, isContinued))
+        taken.note(topic)
       })
     }
     walk.firstPosition = isContinued ? Math.min(walk.firstPosition, from) : from
@@ -97,7 +100,9 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
   walk.publishedOffset = end - input.start
   if (walk.published < count) return PART
   walk.finish()
-  session.replyWhenAcked(command, walk.firstPosition)
+  if (walk.taken?.mayHaveAny === true)
+    session.replyUnlessTaken(command, walk.firstPosition, walk.taken)
+  else session.replyWhenAcked(command, walk.firstPosition)
   return end
 }
 

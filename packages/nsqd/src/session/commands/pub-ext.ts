@@ -1,4 +1,4 @@
-import { type Publisher, storedSequenceOf } from '@tsq/broker'
+import { type Publisher, storedSequenceOf, TakenIds } from '@tsq/broker'
 import {
   encodeReceipt,
   HEADERS_KIND_BYTES,
@@ -45,6 +45,10 @@ export function pubExt(session: CommandContext, input: Input): number {
     from = publishExtMessage(topic, bytes, bodyStart, end, delayMs)
   } catch (error) {
     throw publishError(error, 'PUB_EXT')
+  }
+  if (topic.intake.wasTaken) {
+    session.replyUnlessTaken('PUB_EXT', from, TakenIds.ofLast(topic))
+    return end
   }
   const traceId = traceIdOf(bytes, bodyStart)
   const sequence = storedSequenceOf(topic, next)

@@ -30,6 +30,7 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['limits', () => true],
   ['partition_tags', () => true],
   ['numbered_batches', () => true],
+  ['taken_ids', () => true],
   ['fast_heartbeats', () => true],
   ['declared_only', () => true],
   ['durable', () => true],

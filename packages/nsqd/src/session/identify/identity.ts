@@ -49,6 +49,8 @@ export interface Identity {
   readonly takesFastHeartbeats: boolean
   /** Whether its MPUB may name the id of the first message. */
   readonly numbersBatches: boolean
+  /** Whether it knows that its connection stays open after `E_ID_TAKEN`. */
+  readonly knowsTakenIds: boolean
   /** Which of its publishes are refused for a topic that no queue has declared. */
   readonly declaredOnly: 'all' | 'jobs' | undefined
   /** The channel without which a topic refuses its publishes; empty for none. */
@@ -81,6 +83,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     takesPartitionTags: false,
     takesFastHeartbeats: false,
     numbersBatches: false,
+    knowsTakenIds: false,
     declaredOnly: undefined,
     declaredChannel: '',
     publishesEvents: false,
@@ -147,6 +150,7 @@ export function negotiate(
     takesFastHeartbeats:
       isNegotiating && options.replicateTo !== '' && fields.boolean('fast_heartbeats'),
     numbersBatches: isNegotiating && fields.boolean('numbered_batches'),
+    knowsTakenIds: fields.boolean('taken_ids'),
     declaredOnly: isNegotiating ? fields.oneOf('declared_only', 'all', 'jobs') : undefined,
     declaredChannel: isNegotiating ? fields.text('declared_channel') : '',
     // Only the outbox asks for `jobs`.

@@ -76,6 +76,31 @@ test('a message goes to the channels that had not finished it, and a failed deli
   assert.deepEqual(keptCopies(cluster), [])
 })
 
+test('a message is delivered although other content has taken its id meanwhile', async () => {
+  const cluster = await clusterWith({ partitions: 1, dedupe_by: 'id', order_by: 'off' })
+  const rollBack = snapshotOf(cluster.nats.shards)
+  const publishAs = async (publishId: string, id: number): Promise<void> => {
+    const headers = `{"##id":"${publishId}"}`
+    const producer = leaderOf(cluster)!.connect({ onClosed: () => undefined })
+    producer.send(
+      `PUB_EXT ${TOPIC}\n`,
+      `\0${String.fromCharCode(headers.length)}${headers}{"id":${id}}`,
+    )
+    await cluster.timeline.pass(3_000)
+  }
+  await publishAs('a', 1)
+  await publishAs('b', 2)
+  const leader = leaderOf(cluster)!
+  leader.kill()
+  rollBack()
+  cluster.restart(leader)
+  await cluster.timeline.pass(15_000)
+  await publishAs('a', 3)
+  await publishAs('b', 2)
+  assert.deepEqual((await deliver(cluster)).failed, [])
+  assert.deepEqual(await drain(cluster), [3, 2, 1])
+})
+
 test('messages keep their headers, whether they go to all channels or to one', async () => {
   const cluster = await clusterWith(PLAIN)
   await cluster.change({ kind: 'create', channel: OTHER })

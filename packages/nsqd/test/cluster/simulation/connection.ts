@@ -54,7 +54,7 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
         this.#client.onMessage?.(id, body.toString(), attempts)
       } else if (type === FRAME_TYPE_ERROR) {
         this.#client.onError?.(data.toString())
-        if (!/^E_((FIN|REQ|TOUCH)_FAILED|LEASE_)/.test(data.toString())) this.destroy()
+        if (!/^E_((FIN|REQ|TOUCH)_FAILED|LEASE_|ID_TAKEN)/.test(data.toString())) this.destroy()
       } else if (this.#client.onResponse !== undefined) this.#client.onResponse(data)
       else if (data.toString() === 'OK') this.#client.onOk?.()
       else this.send('NOP\n')

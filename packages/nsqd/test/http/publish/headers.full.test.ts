@@ -60,7 +60,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     ] as const)
       assert.match(await send({ body: 'valid' }, invalid), new RegExp(`^400 .*${code}`))
     const first = { body: 'é', id: 'a', key: 'k', headers: { '##once': 'token' } }
-    const reply = await send(first, { body: 'other', id: 'a', key: 'k' }, first, { body: 'plain' })
+    const reply = await send(first, { body: 'é', id: 'a', key: 'k' }, first, { body: 'plain' })
     assert.deepEqual(reply.match(/true|false/g), ['false', 'true', 'false', 'false'])
     assert.deepEqual(await stored(nsqd, 't&channel=c'), [
       [{ '##once': 'token', '##key': 'k', '##id': 'a' }, 'é'],
@@ -174,10 +174,11 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     nsqd.broker.topic('t' as never).changeSettings({ dedupe_by: 'id' })
     const target = '/pub?topic=t&id=a&answer=id'
     assert.match(await publish(nsqd, target, 'first'), /^200 [0-9a-f]{16}$/)
-    assert.equal(await publish(nsqd, target, 'again'), '200 OK')
+    assert.equal(await publish(nsqd, target, 'first'), '200 OK')
+    assert.match(await publish(nsqd, target, 'other'), /^409 .*ID_TAKEN.*skip_if_taken/)
     const client = await Client.open(nsqd.tcpAddress)
     t.after(() => client.close())
-    const message = withHeaders(Buffer.from('{"##id":"a","##trace_id":"5"}'), Buffer.from('third'))
+    const message = withHeaders(Buffer.from('{"##id":"a","##trace_id":"5"}'), Buffer.from('first'))
     assert.equal(await client.request('PUB_EXT t', message), 'OK')
     assert.deepEqual(await stored(nsqd, 't'), [[{ '##id': 'a' }, 'first']])
   })

@@ -23,6 +23,7 @@ const VALUES: Record<string, string> = {
   after: ID,
   except: `${ID}-${ID}`,
   key: 'k',
+  skip_if_taken: 'false',
   ttl: '1h',
   priority: '1',
   defer: '0',

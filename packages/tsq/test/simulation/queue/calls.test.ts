@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { IdTakenError } from '@tsq/client'
 import type { Queue } from '@tsq/queue'
 
 import type { SimulatedProcess } from '../process.ts'
@@ -21,7 +22,8 @@ async function seeSecondAdd(failsFirst: boolean): Promise<string[]> {
     find: () => new Promise((resolve) => (see = resolve)),
     add: async (data: number) => {
       if (failsFirst && data === 1) throw new Error('the connection was lost')
-      return { status: failsFirst || data === 1 ? 'added' : 'duplicate' }
+      if (failsFirst || data === 1) return { status: 'added' }
+      throw new IdTakenError({ ids: ['a'], indexes: [0], count: 1 }, 'job', '')
     },
   } as unknown as Queue<number>
   const calls = new Calls(process as unknown as SimulatedProcess, undefined)
@@ -38,6 +40,6 @@ test('a slow find may see an add that succeeded because the one before it failed
   assert.deepEqual(await seeSecondAdd(true), [])
 })
 
-test('a slow find must not see an add that was a duplicate', async () => {
+test('a slow find must not see an add that was refused', async () => {
   assert.deepEqual(await seeSecondAdd(false), ['find a at 0 is 2, not undefined or 1'])
 })

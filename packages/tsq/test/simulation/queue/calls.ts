@@ -1,5 +1,6 @@
 // Makes a queue's calls without awaiting them, and compares each result with a map from id to job.
 
+import { IdTakenError } from '@tsq/client'
 import type { Queue } from '@tsq/queue'
 
 import type { SimulatedProcess } from '../process.ts'
@@ -10,8 +11,24 @@ export const DELAY_MS = 600_000
 const KINDS = ['add', 'add', 'add', 'cancel', 'cancel', 'find', 'bulk', 'commit', 'update']
 const TRACE = process.env['TSQ_TRACE'] === '1'
 
+const TAKEN = 'taken'
+/** All that a bulk with a refused job tells of its other jobs. */
+const NOT_TAKEN = 'not taken'
+
+/** What a refusal says of the job at `index`. Any other error is rethrown. */
+function statusIn(error: unknown, index: number): string {
+  if (!(error instanceof IdTakenError)) throw error
+  return error.indexes.includes(index) ? TAKEN : NOT_TAKEN
+}
+
 interface Added {
-  readonly options: { data: number; id: string; replace: boolean; delay: number }
+  readonly options: {
+    data: number
+    id: string
+    replace: boolean
+    delay: number
+    skipIfTaken?: true
+  }
   readonly expected: readonly string[]
 }
 
@@ -73,15 +90,21 @@ export class Calls {
         this.#expect(
           'addBulk',
           options.id,
-          call.then((results) => results[i]!.status),
-          expected,
+          call.then(
+            (results) => results[i]!.status,
+            (error: unknown) => statusIn(error, i),
+          ),
+          expected.includes(TAKEN) ? expected : [...expected, NOT_TAKEN],
         )
     } else {
       const {
         options: { data, ...options },
         expected,
       } = this.#add(id)
-      const status = queue.add(data, options).then((result) => result.status)
+      const status = queue.add(data, options).then(
+        (result) => result.status,
+        (error: unknown) => statusIn(error, 0),
+      )
       this.#expect(options.replace ? 'replace' : 'add', id, status, expected)
     }
   }
@@ -110,7 +133,14 @@ export class Calls {
   #add(id: string, replace = this.#process.random.chance(0.4)): Added {
     const isPending = this.jobs.has(id)
     const options = { data: ++this.count, id, replace, delay: DELAY_MS }
-    if (isPending && !replace) return { options, expected: ['duplicate'] }
+    if (isPending && !replace) {
+      // Such adds take turns: the same job, another that asks to skip, and another that does not.
+      const turn = this.count % 3
+      if (turn === 0)
+        return { options: { ...options, data: this.jobs.get(id)! }, expected: ['duplicate'] }
+      if (turn === 1) return { options: { ...options, skipIfTaken: true }, expected: ['duplicate'] }
+      return { options, expected: [TAKEN] }
+    }
     this.#set(id, options.data)
     // A repeated replacement finds the job of its first attempt.
     const repeated = this.isFaulty && replace ? ['replaced'] : []

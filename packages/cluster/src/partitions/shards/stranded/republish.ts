@@ -5,15 +5,19 @@ import {
   KEPT,
   type Publisher,
   type StoredMessage,
+  TakenIds,
   type TimeSlicer,
   type Topic,
   whenStored,
 } from '@tsq/broker'
 import {
   type ChannelName,
+  headerEntries,
   HEADERS_KIND_BYTES,
+  HEADERS_LENGTH_BYTES,
   MESSAGE_BODY_OFFSET,
   type TopicName,
+  withHeaders,
 } from '@tsq/protocol'
 
 import type { ComparedLog } from './comparison.ts'
@@ -90,12 +94,13 @@ function targetOf(broker: Broker, name: TopicName, channels: readonly string[]):
 
 /** Returns the function that waits until the message is replicated, or else synced. */
 function publish(
-  { own }: Topic,
+  topic: Topic,
   publisher: Publisher,
   { frame, dueMs, hasHeaders }: StoredMessage,
   channels: 'all' | readonly string[],
   wallMs: number,
 ): () => Promise<void> {
+  const { own } = topic
   const { intake } = publisher
   const body = frame.subarray(MESSAGE_BODY_OFFSET + (hasHeaders ? HEADERS_KIND_BYTES : 0))
   // The children of a parent get new places, maybe in other partitions, so it can only follow them.
@@ -106,9 +111,34 @@ function publish(
   else if (hasHeaders) from = intake.publishWithHeaders(body, 0, body.length, delayMs)
   else from = intake.publish(body, 0, body.length, delayMs)
   const to = publisher.endSequence
-  return async () => {
-    await whenStored(intake, from, to)
-    if (intake === own.intake && !own.isReplicated && from < to)
-      await own.moves.syncSuccessors(own.log, [from, to])
+  const taken = channels === 'all' && hasHeaders ? TakenIds.ofLast(publisher) : undefined
+  // The frame is borrowed, and a partition's leader tells of a taken id only later.
+  const copy = taken?.mayHaveAny === true ? Buffer.from(body) : undefined
+  const confirm = async (
+    stored: Publisher['intake'],
+    first: number,
+    end: number,
+  ): Promise<void> => {
+    await whenStored(stored, first, end)
+    if (stored === own.intake && !own.isReplicated && first < end)
+      await own.moves.syncSuccessors(own.log, [first, end])
   }
+  return async () => {
+    await confirm(intake, from, to)
+    if (copy === undefined || taken!.indexes().length === 0) return
+    // Other work has taken the id while this message was stranded, and both must be delivered.
+    const [other, message] = [topic.openPublisher(), withoutId(copy)]
+    const first = other.intake.publishWithHeaders(message, 0, message.length, delayMs)
+    await confirm(other.intake, first, other.endSequence)
+  }
+}
+
+/** @param message length(uint16) JSON body. */
+function withoutId(message: Buffer): Buffer {
+  const body = HEADERS_LENGTH_BYTES + message.readUInt16BE(0)
+  const kept = headerEntries(message, HEADERS_LENGTH_BYTES, body).filter(
+    ([name]) => name !== '##id',
+  )
+  const json = `{${kept.map(([name, value]) => `"${name}":${value}`).join()}}`
+  return withHeaders(Buffer.from(json), message.subarray(body))
 }

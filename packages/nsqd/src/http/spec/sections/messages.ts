@@ -79,7 +79,10 @@ export const MESSAGES = {
       delay,
       key: anyText('The key by which `order_by` and `fair_by` group messages.'),
       id: anyText(
-        'The publish id, by which `dedupe_by` recognizes duplicates. It must be unique in the topic, not only within a key, and a repeat must have the same key.',
+        'The publish id, by which `dedupe_by` recognizes duplicates. A message whose id belongs to another body, name or key is refused with `ID_TAKEN`.',
+      ),
+      skip_if_taken: flag(
+        'Treat the message as a duplicate if its id is taken, even by other content.',
       ),
       ttl,
       priority,
@@ -107,7 +110,7 @@ export const MESSAGES = {
     errors: {
       400: 'MSG_EMPTY INVALID_DEFER INVALID_HEADER',
       ...NO_CHANNEL,
-      409: 'IDS_NOT_TRACKED',
+      409: 'IDS_NOT_TRACKED ID_TAKEN',
       413: 'MSG_TOO_BIG',
       ...PUBLISH_REFUSED,
     },
@@ -137,6 +140,7 @@ export const MESSAGES = {
     errors: {
       400: 'INVALID_HEADER',
       ...NO_TOPIC,
+      409: 'ID_TAKEN',
       413: 'MSG_TOO_BIG BAD_BODY BAD_MESSAGE',
       ...PUBLISH_REFUSED,
     },
@@ -144,7 +148,7 @@ export const MESSAGES = {
   'POST /pub/batch': {
     summary: 'Publish messages that each have their own id, key, delay and headers',
     notes:
-      'They are stored in order. If one is invalid, none is stored. After status 503 some may be, so give each an `id` and repeat the request.',
+      'They are stored in order. If one is invalid, none is stored. After status 503 some may be, so give each an `id` and repeat the request. With `ID_TAKEN`, only the messages that the response marks were refused, and the others are published.',
     permission: 'publish',
     required: { topic },
     optional: {
@@ -158,7 +162,7 @@ export const MESSAGES = {
     errors: {
       400: 'MSG_EMPTY INVALID_BODY INVALID_DEFER INVALID_HEADER',
       ...NO_CHANNEL,
-      409: 'IDS_NOT_TRACKED',
+      409: 'IDS_NOT_TRACKED ID_TAKEN',
       413: 'MSG_TOO_BIG',
       ...PUBLISH_REFUSED,
     },

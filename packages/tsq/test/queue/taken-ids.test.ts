@@ -1,0 +1,97 @@
+// Node's calls refuse other work under a taken id, and say how to go on.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { EventBus, IdTakenError, Producer } from '../../src/index.ts'
+import { setUp } from './set-up.ts'
+
+const TAKEN = { name: 'IdTakenError', code: 'ID_TAKEN', retryable: false }
+
+test('a queue refuses a job with other data, and names its options', async (t) => {
+  const queue = (await setUp(t)).open({ keepResults: true, attempts: 1 })
+  queue.work(({ data }) => data)
+  await queue.add(7, { id: 'report' })
+  assert.equal(await queue.result('report'), 7)
+  await assert.rejects(queue.add(8, { id: 'report' }), {
+    ...TAKEN,
+    ids: ['report'],
+    message: /^the id "report" is taken .*skipIfTaken: true.*replace: true.*reuseId: true/,
+  })
+  await assert.rejects(queue.add(7, { id: 'report', name: 'other' }), TAKEN)
+  const statuses = [
+    await queue.add(7, { id: 'report', delay: '1m' }),
+    await queue.add(8, { id: 'report', skipIfTaken: true }),
+    await queue.add(8, { id: 'report', reuseId: true }),
+  ].map(({ status }) => status)
+  assert.deepEqual(statuses, ['duplicate', 'duplicate', 'added'])
+  assert.equal(await queue.result('report'), 8)
+  await assert.rejects(queue.add(1, { skipIfTaken: true }), /skipIfTaken needs an id/)
+  await assert.rejects(queue.add(1, { id: 'a', skipIfTaken: true, replace: true }), /give either/)
+})
+
+test('a job that adds its own id with other data is told, and so is the correction of a dead job', async (t) => {
+  const queue = (await setUp(t)).open<number>({ keepResults: true, attempts: 1 })
+  queue.work(({ id, data }) => queue.add(data + 1, { id }))
+  await queue.add(1, { id: 'page' })
+  await assert.rejects(queue.result('page'), { reason: 'dead' })
+  assert.match((await queue.find('page'))!.error!, /the id "page" is taken/)
+  await assert.rejects(queue.add(5, { id: 'page' }), TAKEN)
+})
+
+test('a bulk adds all other jobs, and names the refused ones', async (t) => {
+  const queue = (await setUp(t)).open({ keepResults: true })
+  await queue.add(0, { id: 'parent', children: [{ data: 1 }] })
+  const jobs = [
+    { data: 1, id: 'a' },
+    { data: 2, id: 'a' },
+    { data: 0, id: 'parent', children: [{ data: 2 }] },
+    { data: 0, id: 'parent', children: [{ data: 2 }], skipIfTaken: true },
+    { data: 3 },
+  ]
+  await assert.rejects(queue.addBulk(jobs), { ...TAKEN, ids: ['a', 'parent'], indexes: [1, 2] })
+  assert.equal((await queue.counts()).waiting, 3)
+})
+
+test('a refusal neither fails nor repeats the publishes that share its connection', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open()
+  await queue.ready()
+  await using producer = new Producer({ nsqd: broker })
+  const results = await Promise.allSettled([
+    producer.publish('mail', '1', { id: 'a' }),
+    producer.publish('mail', '2', { id: 'a' }),
+    producer.publish('mail', '3'),
+    producer.publishMany('mail', ['4', '5', '6'], { ids: ['b', 'a', 'c'] }),
+    producer.publishForId('mail', '7', { id: 'a', skipIfTaken: true }),
+    producer.publish('mail', '8'),
+  ])
+  const refused = results.map((one) =>
+    one.status === 'rejected' && one.reason instanceof IdTakenError
+      ? [one.reason.ids, one.reason.indexes].join(' at ')
+      : one.status,
+  )
+  assert.deepEqual(refused, [
+    'fulfilled',
+    'a at 0',
+    'fulfilled',
+    'a at 1',
+    'fulfilled',
+    'fulfilled',
+  ])
+  assert.equal(producer.stats.connects, 1)
+  const { jobs } = await queue.list()
+  assert.deepEqual(
+    jobs.map(({ data }) => data),
+    [1, 3, 4, 6, 8],
+  )
+})
+
+test('a bus refuses another event with a taken id', async (t) => {
+  const { broker } = await setUp(t)
+  await using bus = new EventBus({ connection: broker })
+  for (const _ of [1, 2]) await bus.publish('orders', { type: 'created' }, { id: 17 })
+  const message = /^the id "17" is taken by another event .*skipIfTaken: true/
+  await assert.rejects(bus.publish('orders', { type: 'paid' }, { id: 17 }), { ...TAKEN, message })
+  await bus.publish('orders', { type: 'paid' }, { id: 17, skipIfTaken: true })
+})
