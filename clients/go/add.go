@@ -40,6 +40,7 @@ type AddStatus string
 const (
 	StatusAdded     AddStatus = "added"
 	StatusDuplicate AddStatus = "duplicate" // the id is taken, so nothing has changed
+	StatusTaken     AddStatus = "taken"     // the id is taken by other content, so the call returns ErrIDTaken
 	StatusReplaced  AddStatus = "replaced"
 	StatusRunning   AddStatus = "running" // the job to replace has started, so nothing has changed
 	StatusOutbox    AddStatus = "outbox"  // it reaches nsqd if the transaction commits
@@ -62,8 +63,9 @@ type NewJob[T any] struct {
 
 // Add adds a job, and returns once nsqd has stored it. The options may be nil.
 //
-// A job is not added if one with its id is pending, or was added in the last hour. After
-// [ErrUnavailable] the job may be stored, and it is safe to add it again with the returned id.
+// An id is taken while its job is pending, and for an hour after the add. The same job is then a
+// duplicate, and another one is refused with [ErrIDTaken].
+// After [ErrUnavailable] the job may be stored, and it is safe to add it again with the returned id.
 func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added, error) {
 	if err := q.check(ctx); err != nil {
 		return Added{}, err
@@ -74,7 +76,9 @@ func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added,
 		return Added{}, err
 	}
 	if err = q.checkKeys(ctx, job); err == nil {
-		err = q.client.traceSend(ctx, q.topic, []*outgoing{job}, func(ctx context.Context) error { return q.addOne(ctx, job) })
+		err = q.client.traceSend(ctx, q.topic, []*outgoing{job}, func(ctx context.Context) error {
+			return orTakenIDs(q.addOne(ctx, job), "job", job)
+		})
 	}
 	q.warnIfOwnID(ctx, job)
 	return job.result(), err
@@ -83,7 +87,7 @@ func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added,
 // AddBulk adds jobs in order, with up to 1,000 in a request.
 //
 // If a request fails, some jobs may have been added. The results then still have every id, with
-// which it is safe to add the jobs again.
+// which it is safe to add the jobs again. [ErrIDTaken] comes once all other jobs are added.
 func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, error) {
 	if err := q.check(ctx); err != nil {
 		return nil, err
@@ -99,7 +103,7 @@ func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, erro
 			err = q.addSome(ctx, rest[:count], len(all)-len(rest))
 			rest = rest[count:]
 		}
-		return err
+		return orTakenIDs(err, "job", all...)
 	})
 	q.warnIfOwnID(ctx, all...)
 	return resultsOf(all), err
@@ -203,23 +207,22 @@ func (q *Queue[T]) addOne(ctx context.Context, job *outgoing) error {
 		return q.addByCall(ctx, job)
 	}
 	return q.client.call(ctx, nil, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) (err error) {
-		alone := func() (isDuplicate bool, err error) {
+		alone := func() (batchResult, error) {
 			query := job.publishQuery(q.topic)
 			query.Set("declared", "true")
 			query.Set("existing", q.channel)
 			query.Set("answer", "id")
-			reply, err := n.postRepeatable(ctx, "/pub", query, job.body)
-			return string(reply) == "OK", err
+			return resultOfPub(n.postRepeatable(ctx, "/pub", query, job.body))
 		}
-		var isDuplicate bool
+		var result batchResult
 		// A custom transport may read each caller's context, as for tracing.
 		if job.hasShared || n.custom != nil || job.size() > maxSharedJobBytes || !n.takesBatches() {
-			isDuplicate, err = alone()
+			result, err = alone()
 		} else {
-			isDuplicate, job.hasShared, err = q.states[n].adds.attempt(ctx, job, alone)
+			result, job.hasShared, err = q.states[n].adds.attempt(ctx, job, alone)
 		}
 		if err == nil {
-			job.confirm(isDuplicate)
+			job.confirmJob(result)
 		}
 		return err
 	}))
@@ -237,21 +240,21 @@ type jsonMessage struct {
 
 func (q *Queue[T]) addBatch(ctx context.Context, jobs []*outgoing) error {
 	return q.client.call(ctx, nil, q.whileAdding(jobs, func(ctx context.Context, n *node) error {
-		isDuplicate, err := q.sendBatch(ctx, n, jobs)
-		for i := range isDuplicate {
-			jobs[i].confirm(isDuplicate[i])
+		results, err := q.sendBatch(ctx, n, jobs)
+		for i, result := range results {
+			jobs[i].confirmJob(result)
 		}
 		return err
 	}))
 }
 
 // sendBatch sends one request, and changes no job.
-func (q *Queue[T]) sendBatch(ctx context.Context, n *node, jobs []*outgoing) ([]bool, error) {
+func (q *Queue[T]) sendBatch(ctx context.Context, n *node, jobs []*outgoing) ([]batchResult, error) {
 	return n.publishBatch(ctx, url.Values{"topic": {q.topic}, "declared": {"true"}, "existing": {q.channel}}, jobs, true)
 }
 
 // publishBatch may send its request twice if it isRepeatable, and then does not tell.
-func (n *node) publishBatch(ctx context.Context, query url.Values, jobs []*outgoing, isRepeatable bool) (isDuplicate []bool, err error) {
+func (n *node) publishBatch(ctx context.Context, query url.Values, jobs []*outgoing, isRepeatable bool) (results []batchResult, err error) {
 	const path = "/pub/batch"
 	messages := make([]jsonMessage, len(jobs))
 	for i, job := range jobs {
@@ -270,11 +273,11 @@ func (n *node) publishBatch(ctx context.Context, query url.Values, jobs []*outgo
 		asError(err).temporary = false // if nsqd is away, the single adds wait for it
 	}
 	var reply struct {
-		Results []struct {
-			Duplicate bool `json:"duplicate"`
-		} `json:"results"`
+		Results []batchResult `json:"results"`
 	}
-	if err == nil {
+	if hasCode(err, CodeIDTaken) {
+		reply.Results, err = asError(err).messages, nil
+	} else if err == nil {
 		err = n.decode(path, body, &reply)
 	}
 	if err != nil {
@@ -283,8 +286,5 @@ func (n *node) publishBatch(ctx context.Context, query url.Values, jobs []*outgo
 	if len(reply.Results) != len(jobs) {
 		return nil, &Error{Code: CodeBadResponse, Detail: path + " has no result for some jobs", temporary: true}
 	}
-	for _, result := range reply.Results {
-		isDuplicate = append(isDuplicate, result.Duplicate)
-	}
-	return isDuplicate, nil
+	return reply.Results, nil
 }

@@ -20,7 +20,7 @@ const (
 const Lost State = "lost"
 
 // Child is a job that another waits for; see the option Children. nsqd gives it an id, so its options
-// have no ID, Replace, ReuseID or Children. It has its parent's Key unless it names one.
+// have no ID, Replace, ReuseID, SkipIfTaken or Children. It has its parent's Key unless it names one.
 type Child struct {
 	Data    any
 	Options AddOptions

@@ -13,6 +13,9 @@ var (
 	// ErrUnavailable matches an [Error] of a request that no node has confirmed in time.
 	// The request may have taken effect.
 	ErrUnavailable = errors.New("tsq: nsqd is unavailable")
+	// ErrIDTaken matches the [Error] of a job or event whose ID belongs to one with other data, or another
+	// name, key or children. The refused ones have [StatusTaken], and all others of a bulk are stored.
+	ErrIDTaken = errors.New("tsq: the ID is taken by other content")
 	// ErrLeaseLost is the [context.Cause] of a handler's context once another worker may get its job.
 	ErrLeaseLost = errors.New("tsq: lease lost")
 	// ErrShutdown is the [context.Cause] of a handler's context at its worker's ShutdownTimeout.
@@ -35,6 +38,7 @@ const (
 	CodeUnauthorized    = "UNAUTHORIZED"     // the user lacks a permission
 	CodeMessageTooBig   = "MSG_TOO_BIG"      // see nsqd's --max-msg-size
 	CodeTopicFull       = "TOPIC_FULL"       // see the setting max_depth
+	CodeIDTaken         = "ID_TAKEN"         // see ErrIDTaken
 	CodeInvalidDelay    = "INVALID_DEFER"    // see the setting max_delay
 	CodeInvalidSetting  = "INVALID_SETTING"  // a declared setting was refused
 	CodeResultsNotKept  = "RESULTS_NOT_KEPT" // see QueueOptions.KeepResults
@@ -56,6 +60,7 @@ type Error struct {
 	mayNeedTime bool          // nsqd may have given up at the call's timeout_ms
 	isOfAddress bool          // another address may work, although this one will not
 	results     []tokenResult // if nsqd has applied only some of the request's tokens
+	messages    []batchResult // if nsqd has refused only some messages of a batch
 	cause       error
 }
 
@@ -69,12 +74,12 @@ func (e *Error) Error() string {
 // Unwrap returns the underlying network error, if any.
 func (e *Error) Unwrap() error { return orZero(e).cause }
 
-// Is lets [errors.Is] match [ErrUnavailable], and an Error that has only the same Code.
+// Is lets [errors.Is] match [ErrUnavailable], [ErrIDTaken], and an Error that has only the same Code.
 func (e *Error) Is(target error) bool {
 	if other, ok := target.(*Error); ok && e != nil && other != nil {
 		return other.Code == e.Code && other.Detail == ""
 	}
-	return e != nil && e.temporary && target == ErrUnavailable
+	return e != nil && (e.temporary && target == ErrUnavailable || e.Code == CodeIDTaken && target == ErrIDTaken)
 }
 
 // asError returns the Error in err, or an empty one.

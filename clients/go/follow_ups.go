@@ -52,6 +52,8 @@ func isInherited(header string, options *PublishOptions) bool {
 		return options.MaxRunTime == 0
 	case "##reuse":
 		return !options.ReuseID
+	case skipHeader:
+		return !options.SkipIfTaken
 	case "##id", "##once", "##due":
 		return false
 	}

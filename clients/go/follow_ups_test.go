@@ -59,7 +59,7 @@ func TestAHandlerThatAddsItsOwnIDIsWarned(t *testing.T) {
 						ctx = background
 					}
 					for range 2 {
-						add(ctx, tsq.NewQueue[int](s.client, c.queue, nil), tsq.AddOptions{ID: c.id, Replace: c.replace})
+						add(ctx, tsq.NewQueue[int](s.client, c.queue, nil), tsq.AddOptions{ID: c.id, Replace: c.replace, SkipIfTaken: c.replace == ""})
 					}
 				})
 				equal(t, []any{s.log.count("ReplaceAfterRun") == 1, s.log.without("ReplaceAfterRun")}, []any{c.isLost, ""})
@@ -72,7 +72,7 @@ func TestAProducersDuplicateOfARunningJobIsSilent(t *testing.T) {
 	s := newStage(t, nil)
 	s.inHandler(tsq.AddOptions{}, func(context.Context, *tsq.Job[int]) {
 		added := make(chan tsq.Added)
-		go func() { added <- must(s.queue.Add(background, 2, &tsq.AddOptions{ID: "a"})) }()
+		go func() { added <- must(s.queue.Add(background, 2, &tsq.AddOptions{ID: "a", SkipIfTaken: true})) }()
 		equal(t, (<-added).Status, tsq.StatusDuplicate)
 	})
 	equal(t, s.log.without(), "")

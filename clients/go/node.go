@@ -203,9 +203,10 @@ var causeOfCode = map[string]string{
 
 func (n *node) statusError(path string, status int, body []byte, sentBytes int) error {
 	var reply struct {
-		Message string        `json:"message"`
-		Detail  string        `json:"detail"`
-		Results []tokenResult `json:"results"`
+		Message  string        `json:"message"`
+		Detail   string        `json:"detail"`
+		Results  []tokenResult `json:"results"`
+		Messages []batchResult `json:"messages"`
 	}
 	isForeign := json.Unmarshal(body, &reply) != nil || !errorCode.MatchString(reply.Message)
 	if isForeign {
@@ -223,7 +224,7 @@ func (n *node) statusError(path string, status int, body []byte, sentBytes int) 
 	if isForeign && !isAboutRequest(status) {
 		detail += ", which is not from nsqd"
 	}
-	e := &Error{Code: code, Detail: fmt.Sprintf("%s (%s%s)", detail, n.url, path), results: reply.Results}
+	e := &Error{Code: code, Detail: fmt.Sprintf("%s (%s%s)", detail, n.url, path), results: reply.Results, messages: reply.Messages}
 	isBusy := status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
 	// A full topic is reported at once, so that the application can slow down.
 	e.temporary = reply.Results != nil || isBusy && code != CodeTopicFull || isForeign && !isAboutRequest(status)

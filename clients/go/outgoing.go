@@ -51,6 +51,10 @@ func (c *Client) checkOptions(options *PublishOptions) error {
 		return fmt.Errorf("tsq: Attempts must be from 1, for no retry, to %d, but is %d", math.MaxUint16, options.Attempts)
 	case options.MaxRunTime != 0 && (options.MaxRunTime < minRunTime || options.MaxRunTime > maxRunTime):
 		return fmt.Errorf("tsq: MaxRunTime must be from 1s to 7 days, but is %s", shown(options.MaxRunTime))
+	case options.SkipIfTaken && options.ID == "":
+		return errors.New("tsq: SkipIfTaken needs an ID")
+	case options.SkipIfTaken && options.Replace != "":
+		return errors.New("tsq: give either SkipIfTaken or Replace")
 	// Its bytes would be replaced, so that different ids could become the same.
 	case !utf8.ValidString(options.ID):
 		return fmt.Errorf("tsq: ID must be text in UTF-8, but is %.64q; encode bytes with hex.EncodeToString", options.ID)
@@ -100,6 +104,9 @@ func (c *Client) newOutgoing(body []byte, options PublishOptions) (*outgoing, er
 	}
 	if options.Name != "" {
 		m.headers["name"] = options.Name
+	}
+	if options.SkipIfTaken {
+		m.headers[skipHeader] = "true"
 	}
 	if options.Priority != 0 {
 		m.headers["##priority"] = strconv.Itoa(options.Priority)
@@ -176,12 +183,20 @@ func (m *outgoing) publishQuery(topic string) url.Values {
 	return query
 }
 
-func (m *outgoing) confirm(isDuplicate bool) {
-	// A random id can only have been stored by an earlier attempt of the same call.
-	if m.status = StatusAdded; isDuplicate && m.hasOwnID {
+// confirm sets the status. With mayBeOwn, a duplicate may be of an earlier attempt of the same call.
+func (m *outgoing) confirm(result batchResult, mayBeOwn bool) {
+	switch {
+	case result.Taken:
+		m.status = StatusTaken
+	case result.Duplicate && !mayBeOwn:
 		m.status = StatusDuplicate
+	default:
+		m.status = StatusAdded
 	}
 }
+
+// confirmJob is for an add. A random id can only have been stored by an earlier attempt of the same call.
+func (m *outgoing) confirmJob(result batchResult) { m.confirm(result, !m.hasOwnID) }
 
 func (m *outgoing) result() Added {
 	return Added{ID: m.id, Duplicate: m.status == StatusDuplicate, Status: m.status}

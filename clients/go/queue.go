@@ -76,7 +76,7 @@ type queueState struct {
 	declared       atomic.Bool
 	enabled        sync.Map     // by the names of the settings that jobs have needed
 	longestRunTime atomic.Int64 // the longest MaxRunTime that nsqd grants, as a Duration
-	adds           *sharer[*outgoing, bool]
+	adds           *sharer[*outgoing, batchResult]
 	unchecked      atomic.Pointer[Settings] // the settings in effect, until a job has been checked against them
 }
 
@@ -95,7 +95,7 @@ func NewQueue[T any](client *Client, name string, options *QueueOptions) *Queue[
 		return q // each call reports that
 	}
 	for _, n := range client.nodes {
-		q.states[n] = &queueState{adds: newSharer(n, "/pub/batch", func(ctx context.Context, jobs []*outgoing) ([]bool, error) {
+		q.states[n] = &queueState{adds: newSharer(n, "/pub/batch", func(ctx context.Context, jobs []*outgoing) ([]batchResult, error) {
 			return q.sendBatch(ctx, n, jobs)
 		})}
 	}

@@ -158,6 +158,10 @@ func (q *Queue[T]) addByCall(ctx context.Context, job *outgoing) error {
 		fields.HeadersJSON = job.headers.encode()
 	}
 	result, err := q.sendReplacement(ctx, scope, job, fields)
+	if hasCode(err, CodeIDTaken) {
+		job.status = StatusTaken
+		return nil
+	}
 	job.status = AddStatus(result)
 	return err
 }

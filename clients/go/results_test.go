@@ -131,7 +131,8 @@ func TestOnlyAValueCompletesACancelledJob(t *testing.T) {
 
 func TestAJobWithTheIDOfAStoppingOneRunsAfterIt(t *testing.T) {
 	s := newStage(t, nil)
-	add := func() tsq.AddStatus { return must(s.queue.Add(background, 1, &tsq.AddOptions{ID: "a"})).Status }
+	options := &tsq.AddOptions{ID: "a", SkipIfTaken: true}
+	add := func() tsq.AddStatus { return must(s.queue.Add(background, 1, options)).Status }
 	s.addWithID("a", 0)
 	defer s.start(tsq.WorkOptions{Concurrency: 2}, func(ctx context.Context, job *tsq.Job[int]) error {
 		if job.Data == 1 {

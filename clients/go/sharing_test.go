@@ -130,7 +130,7 @@ func TestALoneAddSharesNothingAndSurvivesAClosedConnection(t *testing.T) {
 
 func TestConcurrentAddsKeepTheirOwnResults(t *testing.T) {
 	s, hanging := newSocketStage(t)
-	must(s.queue.Add(background, "first", &tsq.AddOptions{ID: "taken"}))
+	must(s.queue.Add(background, "taken", &tsq.AddOptions{ID: "taken"}))
 	ids := []string{"a", "taken", "refused", "b", "c"}
 	outcomes := s.together(t, hanging, ids, func(ctx context.Context, id string) string {
 		added, err := s.queue.Add(ctx, id, &tsq.AddOptions{ID: id})

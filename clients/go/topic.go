@@ -49,12 +49,15 @@ func (t *Topic[T]) Publish(ctx context.Context, data T, options *PublishOptions)
 // PublishBulk publishes events in order, with up to 1,000 in a request.
 //
 // If a request fails, some events may have been stored. The results then still have every id.
+// [ErrIDTaken] comes once all other events are stored.
 func (t *Topic[T]) PublishBulk(ctx context.Context, events []NewEvent[T]) ([]Added, error) {
 	all, err := t.encode(ctx, events)
 	if err != nil {
 		return nil, err
 	}
-	err = t.client.traceSend(ctx, t.name, all, func(ctx context.Context) error { return t.client.publishAll(ctx, t.name, all) })
+	err = t.client.traceSend(ctx, t.name, all, func(ctx context.Context) error {
+		return orTakenIDs(t.client.publishAll(ctx, t.name, all), "event", all...)
+	})
 	return resultsOf(all), err
 }
 
@@ -192,22 +195,18 @@ func (c *Client) publish(ctx context.Context, topic string, messages []*outgoing
 	query.Set("durable", "true")
 	var mayBeStored bool // nsqd may then report a duplicate of this very call
 	send := func(ctx context.Context, n *node) (err error) {
-		var isDuplicate []bool
+		results := make([]batchResult, 1)
 		if len(messages) == 1 {
-			var reply []byte
-			reply, err = n.postDirectly(ctx, "/pub", query, messages[0].body, false)
-			isDuplicate = []bool{string(reply) == "OK"}
+			results[0], err = resultOfPub(n.postDirectly(ctx, "/pub", query, messages[0].body, false))
 		} else {
-			isDuplicate, err = n.publishBatch(ctx, query, messages, false)
+			results, err = n.publishBatch(ctx, query, messages, false)
 		}
 		if err != nil {
 			mayBeStored = mayBeStored || errors.Is(err, ErrUnavailable) && !hasCode(err, CodeUnreachable)
 			return err
 		}
 		for i, m := range messages {
-			if m.status = StatusAdded; isDuplicate[i] && !mayBeStored {
-				m.status = StatusDuplicate
-			}
+			m.confirm(results[i], mayBeStored)
 			c.checkEffects(ctx, n, topic, m.options)
 		}
 		return nil

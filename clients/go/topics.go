@@ -54,9 +54,11 @@ type Message struct {
 
 // PublishOptions are the options of a message or a job.
 type PublishOptions struct {
-	// ID lets nsqd recognize a repeat; it is random by default. It must be unique in the topic,
-	// not only within a key, and a repeat must have the same key.
+	// ID lets nsqd recognize a repeat; it is random by default. Other content under an ID that
+	// is taken is refused with [ErrIDTaken].
 	ID string
+	// SkipIfTaken makes the message a duplicate if its ID is taken, even by other content.
+	SkipIfTaken bool
 	// Key is the key for the settings order_by and fair_by. A queue that has neither refuses it.
 	Key string
 	// Delay is how long the message waits. A negative one counts as none.
@@ -116,8 +118,8 @@ func (c *Client) Declare(ctx context.Context, topic, channel string, settings Se
 }
 
 // Publish returns once nsqd has stored the message. The options may be nil.
-// A message with the ID of an earlier one is stored once within the topic's dedupe_for, and so is a
-// request that is sent again. A [Topic] also takes typed data, bulks and transactions.
+// Within the topic's dedupe_for, a repeat with the same ID is stored once, and another message with
+// that ID is refused with [ErrIDTaken]. A [Topic] also takes typed data, bulks and transactions.
 func (c *Client) Publish(ctx context.Context, topic string, body []byte, options *PublishOptions) error {
 	_, err := NewTopic[[]byte](c, topic).Publish(ctx, body, options)
 	return err

@@ -88,7 +88,7 @@ func (s *Server) perform(t *topic, c call) object {
 		return object{"outcome": "refused", "status": 409, "code": "CHILDREN_CANCELLED", "detail": "its children were cancelled with the job"}
 	case c.Op == "rerun" && j.hasRecord():
 		delete(t.latest, j.ID)
-		s.add(t, message{ID: j.ID, Key: j.Key, Body: string(j.Body), Headers: j.Headers})
+		s.addAs(t, message{ID: j.ID, Key: j.Key, Body: string(j.Body), Headers: j.Headers}, j.content)
 		t.latest[j.ID].children = j.children
 		return done(tsq.ResultAdded)
 	case c.Op == "drop" && s.drop(t, j.ID):
@@ -172,8 +172,11 @@ func (s *Server) replace(t *topic, c call) object {
 		return refusal
 	}
 	if c.Op == "add" {
-		if !s.addWithChildren(t, m, c.Children) {
+		switch s.addWithChildren(t, m, c.Children) {
+		case tsq.StatusDuplicate:
 			return object{"outcome": "unchanged", "result": tsq.StatusDuplicate}
+		case tsq.StatusTaken:
+			return object{"outcome": "refused", "status": 409, "code": tsq.CodeIDTaken, "detail": "the id is taken by a job with other content"}
 		}
 		return done(tsq.StatusAdded)
 	}

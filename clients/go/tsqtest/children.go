@@ -24,10 +24,9 @@ func (t *topic) refuseFamily(c call) object {
 	return nil
 }
 
-// addWithChildren returns false for a duplicate.
-func (s *Server) addWithChildren(t *topic, m message, children []call) bool {
-	if !s.add(t, m) {
-		return false
+func (s *Server) addWithChildren(t *topic, m message, children []call) tsq.AddStatus {
+	if status := s.addAs(t, m, contentOf(m, children)); status != tsq.StatusAdded {
+		return status
 	}
 	parent := t.latest[m.ID]
 	if children != nil {
@@ -41,7 +40,7 @@ func (s *Server) addWithChildren(t *topic, m message, children []call) bool {
 		parent.children = append(parent.children, child.ID)
 		parent.State = tsq.Delayed
 	}
-	return true
+	return tsq.StatusAdded
 }
 
 func (j *job) pendingChildren() (pending []*job) {

@@ -34,6 +34,12 @@ type refusal struct {
 	Detail  string `json:"detail"`
 }
 
+// takenIDs is the body of the response to a publish with an id that belongs to other content.
+type takenIDs struct {
+	Message  string   `json:"message"`
+	Messages []object `json:"messages"`
+}
+
 type message struct {
 	ID, Key, Body, Defer string
 	Headers              tsq.Headers
@@ -84,8 +90,11 @@ func (s *Server) RoundTrip(request *http.Request) (*http.Response, error) {
 		reply = s.serve(path, query, given)
 	}
 	status := http.StatusOK
-	if _, isRefused := reply.(refusal); isRefused {
+	switch reply.(type) {
+	case refusal:
 		status = http.StatusBadRequest
+	case takenIDs:
+		status = http.StatusConflict
 	}
 	body, isEncoded := reply.([]byte)
 	if !isEncoded {
@@ -118,14 +127,23 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 		maps.Copy(t.settings, given.Settings)
 		return object{"settings": maps.Clone(t.settings), "durability": "memory", "limits": object{"max_own_run_time": maxRunTime.Milliseconds()}}
 	case "/pub":
-		if !s.add(t, given.message) {
+		switch s.add(t, given.message) {
+		case tsq.StatusDuplicate:
 			return []byte("OK")
+		case tsq.StatusTaken:
+			return takenIDs{Message: tsq.CodeIDTaken}
 		}
 		return []byte(t.jobs[len(t.jobs)-1].messageID)
 	case "/pub/batch":
 		var results []object
+		hasTaken := false
 		for _, m := range given.Messages {
-			results = append(results, object{"duplicate": !s.add(t, m)})
+			status := s.add(t, m)
+			hasTaken = hasTaken || status == tsq.StatusTaken
+			results = append(results, object{"duplicate": status == tsq.StatusDuplicate, "taken": status == tsq.StatusTaken})
+		}
+		if hasTaken {
+			return takenIDs{tsq.CodeIDTaken, results}
 		}
 		return object{"results": results}
 	case "/calls":
@@ -167,23 +185,25 @@ func (s *Server) hold(t *topic, until any, duration string) {
 	t.heldUntil = max(t.heldUntil, s.now+left)
 }
 
-// add returns false for a duplicate.
-func (s *Server) add(t *topic, m message) bool {
+func (s *Server) add(t *topic, m message) tsq.AddStatus { return s.addAs(t, m, contentOf(m, nil)) }
+
+// addAs stores a message with this content, unless its id is taken.
+func (s *Server) addAs(t *topic, m message, own content) tsq.AddStatus {
 	if earlier := t.latest[m.ID]; earlier != nil && s.isIDTaken(earlier, m) {
-		return false
+		return statusOfRepeat(earlier, m, own)
 	}
 	headers := tsq.Headers{"##id": m.ID}
 	if maps.Copy(headers, m.Headers); m.Key != "" {
 		headers["##key"] = m.Key
 	}
-	j := &job{topic: t, added: s.now, published: time.Now(), messageID: fmt.Sprintf("%016x", len(t.jobs)+1)}
+	j := &job{topic: t, content: own, added: s.now, published: time.Now(), messageID: fmt.Sprintf("%016x", len(t.jobs)+1)}
 	j.Message, j.Name = tsq.Message{ID: m.ID, Key: m.Key, Headers: headers, Body: append(m.Bytes, m.Body...)}, headers["name"]
 	j.priority, _ = strconv.Atoi(headers["##priority"]) // each is 0 without its header
 	j.maxAttempts, _ = strconv.Atoi(headers["##max_attempts"])
 	j.MaxRunTime, _ = time.ParseDuration(headers["##max_run_time"])
 	s.enqueue(j, m.Defer)
 	t.jobs, t.latest[m.ID] = append(t.jobs, j), j
-	return true
+	return tsq.StatusAdded
 }
 
 func (s *Server) isIDTaken(earlier *job, m message) bool {

@@ -37,7 +37,7 @@ def any_queue(request, queue):
 def test_ids_replacing_and_cancelling(any_queue):
     queue = any_queue
     assert queue.add(1, id="a", delay=60, replace=True).status == "added"
-    assert queue.add(2, id="a") == Added("a", True, "duplicate")
+    assert queue.add(1, id="a") == Added("a", True, "duplicate")
     assert queue.find("a").state == "delayed"
     assert queue.add("ü", id="a", name="n", replace=True).status == "replaced"
     found = queue.find("a")
@@ -47,7 +47,7 @@ def test_ids_replacing_and_cancelling(any_queue):
 
 
 def test_a_bulk_has_a_result_for_each_job(any_queue):
-    jobs = [NewJob(1, id="a"), NewJob(2, id="a"), NewJob(3, id="a", replace=True), NewJob(4)]
+    jobs = [NewJob(1, id="a"), NewJob(1, id="a"), NewJob(3, id="a", replace=True), NewJob(4)]
     statuses = [added.status for added in any_queue.add_bulk(jobs)]
     assert statuses == ["added", "duplicate", "replaced", "added"]
     assert any_queue.add_bulk([]) == []

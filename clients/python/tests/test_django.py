@@ -121,11 +121,32 @@ def test_rescheduling_a_task_that_has_run_says_what_to_write(site, request, has_
     with working(site.queue, lambda _: None):
         reaches(site.queue, site.queue.add({}, id="ran").id, "finished")
     output = site.run("""
+        import tsq
         for _ in range(2):
             echo.get_backend().queue().cancel("ran")
-            job_options(echo, id="ran").enqueue(1)
+            try:
+                job_options(echo, id="ran").enqueue(1)
+            except tsq.IdTakenError as error:
+                print(error)
     """)
-    assert output.count("replace=True") == 1, output
+    # An enqueue through the outbox cannot be refused, so there the cancellation warns once.
+    assert output.count("replace=True") == (1 if has_outbox else 2), output
+
+
+@pytest.mark.parametrize("keeps_results", [False, True])
+def test_a_repeated_enqueue_has_the_status_of_the_task_with_its_id(site, keeps_results):
+    site.options["keep_results"] = keeps_results
+    enqueue = """
+        for task in job_options(fail, id="dead", attempts=1), job_options(echo, id="done"):
+            print(task.enqueue(*([1] if task.name == "echo" else [])).status == "{}")
+    """
+    assert site.run(enqueue.format("READY")).split() == ["True", "True"]
+    assert site.run(enqueue.format("READY")).split() == ["True", "True"]
+    site.worker()
+    reaches(site.queue, "dead", "dead")
+    reaches(site.queue, "done", "finished")
+    assert site.run(enqueue.format("FAILED")).split() == ["True", "False"]
+    assert site.run(enqueue.format("READY")).split() == ["False", "False"]
 
 
 def test_reuse_id_frees_the_id_of_a_task_that_has_run(site, tmp_path):

@@ -36,7 +36,7 @@ def test_all_headers_stay_in_effect_with_one_warning(received, queue, url, caplo
 
 def test_a_received_token_does_not_make_a_call_look_like_a_repeat(received, queue):
     assert "##once" in received.headers
-    assert queue.add(2, id="a", headers=received.headers).status == "duplicate"
+    assert queue.add(2, id="a", headers=received.headers, skip_if_taken=True).status == "duplicate"
     assert queue.find(queue.add(2, headers=received.headers).id).data == 2
     queue.add(3, id="a", headers=received.headers, replace=True)
     assert queue.find("a").data == 3

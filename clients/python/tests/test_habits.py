@@ -189,7 +189,7 @@ def test_a_function_that_needs_an_event_loop_gets_advice(queue, caplog):
 )
 def test_a_job_that_adds_its_own_id_learns_of_replace(server, caplog, name, id, count):
     async def handle(job):
-        assert (await AsyncQueue(name).add(2, id=id)).duplicate
+        assert (await AsyncQueue(name).add(1, id=id)).duplicate
 
     Queue("mail").add(1, id="a")
     Queue(name).add(1, id=id, delay=60)

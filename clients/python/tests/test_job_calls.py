@@ -225,7 +225,7 @@ def test_reuse_id_frees_the_id_of_a_job_that_has_ended(queue, is_fake):
         else:
             with working(queue, lambda job: None):
                 reaches(queue, "a", "finished")
-        statuses = [queue.add(2, id="a", reuse_id=one).status for one in (False, True, True)]
+        statuses = [queue.add(1, id="a", reuse_id=one).status for one in (False, True, True)]
         assert statuses == ["duplicate", "added", "duplicate"]
         with pytest.raises(ValueError, match="reuse_id needs an id"):
             queue.add(3, reuse_id=True)

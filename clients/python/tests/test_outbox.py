@@ -72,7 +72,9 @@ def test_a_job_is_added_only_if_its_transaction_commits(postgres, outbox_table, 
         for id in cancelled:
             assert queue.cancel(id, transaction=db) == "outbox"
             assert queue.find(id, transaction=db) is None
-        queue.add_bulk([*jobs, NewJob("duplicate", id="a", key="k")], transaction=db)
+        queue.add_bulk(
+            [*jobs, NewJob("duplicate", id="a", key="k", skip_if_taken=True)], transaction=db
+        )
         row = queue.find("a", transaction=db)
         assert (row.state, row.data, row.key, row.name) == ("outbox", 2, "k", "n")
     found = reaches(queue, "a", "delayed")

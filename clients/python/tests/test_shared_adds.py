@@ -27,7 +27,7 @@ def paths(monkeypatch):
 def run(url, topic, paths, calls, **options):
     async def main():
         queue = AsyncQueue(topic, url, **options)
-        await queue.add("first", id="taken")
+        await queue.add(1, id="taken")
         paths.clear()
         return await asyncio.gather(*calls(queue), return_exceptions=True)
 

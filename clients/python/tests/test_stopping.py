@@ -95,9 +95,9 @@ def test_a_fake_server_runs_a_job_with_the_id_of_a_stopping_one_afterwards():
 
     def handle(job):
         if job.data == "old":
-            events.append(queue.add("early", id="a").status)
+            events.append(queue.add("old", id="a").status)
             queue.cancel("a", running=True)
-            events.extend(queue.add(data, id="a").status for data in ("new", "again"))
+            events.extend(queue.add(data, id="a").status for data in ("new", "new"))
             server.run("q", handle)  # As a second worker would.
             assert job.cancelled
         events.append(job.data)

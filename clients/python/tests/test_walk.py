@@ -64,6 +64,7 @@ COMPANIONS = {
     "max_jobs_per_child": {"processes": True},
     "replace": {"id": "a"},
     "reuse_id": {"id": "a"},
+    "skip_if_taken": {"id": "a"},
 }
 """What a parameter needs beside it."""
 

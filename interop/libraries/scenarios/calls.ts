@@ -37,7 +37,11 @@ export const CALLS: Scenarios = {
     const atMs = Date.now() + 14 * DAY_MS
     const options = { id: 'trial', atMs, key: 'k', name: 'n' }
     assert.deepEqual(await caller.add(ANN, options), { id: 'trial', duplicate: false })
-    assert.deepEqual(await caller.add({ to: 'bob' }, options), { id: 'trial', duplicate: true })
+    assert.deepEqual(await caller.add(ANN, options), { id: 'trial', duplicate: true })
+    await assert.rejects(caller.add({ to: 'bob' }, options), { code: 'ID_TAKEN' })
+    // Node spells the same data differently, and sends it over TCP.
+    const again = await queue.add(ANN, { id: 'trial', key: 'k', name: 'n' })
+    assert.equal(again.status, 'duplicate')
     const found = await caller.find('trial')
     assert.deepEqual(pick(found, 'state', 'data', 'key', 'name'), ['delayed', ANN, 'k', 'n'])
     assert.equal(Math.round((Number(found!['due']) - atMs) / 1_000 + 1), 1)
@@ -72,7 +76,7 @@ export const CALLS: Scenarios = {
       .caller({ urls: [proxy.url] })
       .addBulk([
         { data: { to: 'a' }, id: 'a' },
-        { data: { to: 'duplicate' }, id: 'a' },
+        { data: { to: 'a' }, id: 'a' },
         { data: { to: 'delayed' }, delayMs: DAY_MS },
         { data: { to: 'replaced' }, id: 'b' },
         { data: { to: 'urgent' }, priority: -1 },

@@ -14,6 +14,7 @@ from ._client import AsyncClient, Client
 from ._consumer import Consumer
 from ._errors import (
     HoldQueue,
+    IdTakenError,
     Postpone,
     RefusedError,
     Reject,
@@ -38,6 +39,7 @@ __all__ = [
     "FoundJob",
     "FoundSchedule",
     "HoldQueue",
+    "IdTakenError",
     "Job",
     "JobCounts",
     "JobPage",

@@ -18,6 +18,7 @@ from ._calls.outbox import DEFAULT_TABLE, Outbox, check_topic_name
 from ._calls.outgoing import Outgoing, outgoing_event
 from ._calls.publish_order import PublishOrder
 from ._calls.publishing import Event, Publisher
+from ._calls.taken_ids import exceptions_in, results_of
 from ._calls.topic import ClientChannel, DeclaredTopic
 from ._consumer import Consumer, Consumption, EventHandler
 from ._errors import TsqError
@@ -82,15 +83,15 @@ class _BaseClient:
         checked = [self._outgoing(one) for one in messages]
         with send_span(self._tracing, topic, [one.headers for one in checked]):
             if (server := fake.active()) is not None:
-                statuses = [server._topic(topic).publish(one) for one in checked]
+                outcomes = [server._topic(topic).publish(one) for one in checked]
+                if transaction is None:
+                    return results_of("message", checked, outcomes)
             elif transaction is not None:
                 check_topic_name(topic)
                 await Outbox(topic, self._outbox_table).publish(waiter, transaction, checked)
             else:
                 return await self._send(waiter, topic, [Event(one) for one in checked])
-        if transaction is not None:
-            statuses = ["outbox"] * len(checked)
-        return [new_added(one.id, status) for one, status in zip(checked, statuses, strict=True)]
+        return [new_added(one.id, "outbox") for one in checked]
 
     def _outgoing(self, message: object) -> Outgoing:
         if isinstance(message, NewJob):
@@ -106,6 +107,7 @@ class _BaseClient:
             delay=message.delay,
             priority=message.priority,
             headers=message.headers,
+            skip_if_taken=message.skip_if_taken,
         )
         return outgoing_event(given, _encode(message.body, name, self._encoder))
 
@@ -117,8 +119,10 @@ class _BaseClient:
             error.ids = [event.message.id for event in events]
             if stored := sum(event.status is not None for event in events):
                 error.detail += f"; the first {stored} messages were stored"
+                error.detail += exceptions_in([event.status for event in events])
             raise
-        return [event.result() for event in events]
+        messages = [event.message for event in events]
+        return results_of("message", messages, [event.status for event in events])
 
     def consumer(
         self,
@@ -187,15 +191,24 @@ class Client(_BaseClient, Closing):
         delay: Duration | datetime | None = None,
         priority: int = 0,
         headers: Mapping[str, str] | None = None,
+        skip_if_taken: bool = False,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
     ) -> Added:
         """Publish bytes or a string as they are, or another value, such as a model, as JSON.
 
-        The options and errors are those of `Queue.add`. A message with the id of an earlier one
-        is stored once within the topic's `dedupe_for`, and so is a request that is sent again.
+        The options and errors are those of `Queue.add`. Within the topic's `dedupe_for`, a repeat
+        with the same id is stored once, and another message with that id raises `IdTakenError`.
         """
-        message = NewMessage(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
+        message = NewMessage(
+            body,
+            id=id,
+            key=key,
+            delay=delay,
+            priority=priority,
+            headers=headers,
+            skip_if_taken=skip_if_taken,
+        )
         waiter = Waiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
         return run_blocking(self._publish(waiter, topic, [message], transaction))[0]
 
@@ -261,6 +274,7 @@ class AsyncClient(_BaseClient, AsyncClosing):
         delay: Duration | datetime | None = None,
         priority: int = 0,
         headers: Mapping[str, str] | None = None,
+        skip_if_taken: bool = False,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
     ) -> Added:
@@ -268,7 +282,15 @@ class AsyncClient(_BaseClient, AsyncClosing):
 
         The calls of one event loop to a topic keep their order, also under `asyncio.gather`.
         """
-        message = NewMessage(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
+        message = NewMessage(
+            body,
+            id=id,
+            key=key,
+            delay=delay,
+            priority=priority,
+            headers=headers,
+            skip_if_taken=skip_if_taken,
+        )
         waiter = AsyncWaiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
         return (await self._publish(waiter, topic, [message], transaction))[0]
 

@@ -40,6 +40,16 @@ class RefusedError(TsqError):
     """The request was refused, and repeating it at once would not help."""
 
 
+class IdTakenError(RefusedError):
+    """An id belongs to a job or message with other content. Its `code` is `ID_TAKEN`.
+
+    The content is the data, the name, the key and the children. All other jobs of a bulk are added.
+    """
+
+    indexes: Sequence[int] = ()
+    """The position of each refused job or message in its call, and in `ids`."""
+
+
 class UnavailableError(TsqError):
     """No node has confirmed the request in time. It may have taken effect."""
 

@@ -11,9 +11,11 @@ from ._calls.effects import useless_key, uses_keys
 from ._calls.following import Updates
 from ._calls.hold import Hold
 from ._calls.operations import change, find
-from ._calls.outgoing import Outgoing
+from ._calls.outgoing import SKIP_HEADER, Outgoing
 from ._calls.schedules import OPERATIONS as SCHEDULE_OPERATIONS
+from ._calls.taken_ids import Status, results_of
 from ._errors import RefusedError
+from ._fake_content import content_of
 from ._fake_schedules import FakeSchedules
 from ._fake_updates import FakeUpdates
 from ._found import FoundJob
@@ -47,6 +49,8 @@ class Entry:
     """Whether its last run has held the queue, so that it runs first afterwards."""
     notices: Notices = field(default_factory=Notices)
     """Those of its latest run."""
+    content: object = None
+    """What a later job with its id is compared with."""
     on_cancelled: Callable[[], object] | None = None
     children: list[Entry] | None = None
     """The latest run of each child."""
@@ -116,13 +120,19 @@ class FakeTopic:
     def configure(self, settings: Json) -> None:
         self._settings |= {name.replace("-", "_"): value for name, value in settings.items()}
 
-    def publish(self, message: Outgoing) -> AddStatus:
+    def publish(self, message: Outgoing) -> Status:
         earlier = self._by_id.get(message.id)
-        is_recent = earlier is not None and self._clock.now - earlier.added < _MESSAGE_ID_SECONDS
-        if not is_recent or self._settings.get("dedupe_by") in (False, "off", "body"):
-            self._append(message, message.delay)
-            return "added"
-        return "duplicate"
+        uses_ids = self._settings.get("dedupe_by") not in (False, "off", "body")
+        if uses_ids and earlier and self._clock.now - earlier.added < _MESSAGE_ID_SECONDS:
+            return self._status_of_repeat(earlier, message)
+        self._append(message, message.delay)
+        return "added"
+
+    def _status_of_repeat(self, earlier: Entry, job: Outgoing) -> Status:
+        skips = SKIP_HEADER in job.headers or "##reuse" in job.headers
+        if skips or self._settings.get("dedupe_by", "id") != "id":
+            return "duplicate"
+        return "duplicate" if earlier.content == content_of(job) else "taken"
 
     def follow_topic(self, topic: FakeTopic) -> None:
         """For one that stands for a channel: copy the messages that it does not have yet."""
@@ -132,6 +142,7 @@ class FakeTopic:
     def _append(self, job: Outgoing, delay: float | None) -> Entry:
         now = self._clock.now
         entry = Entry(job, next(_numbers), now, now + (delay or 0), earlier=self._by_id.get(job.id))
+        entry.content = content_of(job)
         self._by_id[job.id] = entry
         self._entries.append(entry)
         if job.children is not None:
@@ -146,7 +157,7 @@ class FakeTopic:
 
     def _run_again(self, entry: Entry) -> None:
         again = self._append(entry.job, None)
-        again.children = entry.children
+        again.children, again.content = entry.children, entry.content
         for siblings in (one.children or [] for one in self._entries):
             siblings[:] = [again if one is entry else one for one in siblings]
 
@@ -170,17 +181,19 @@ class FakeTopic:
                 raise ValueError(problem)
             code = "RESULTS_NOT_KEPT" if problem == NEEDS_RESULTS else "CHILDREN_NOT_SUPPORTED"
             raise RefusedError(code, problem)
-        results = [job.result(self._add(job, transaction)) for job in jobs]
-        return results if transaction is None else [job.result("outbox") for job in jobs]
+        statuses = [self._add(job, transaction) for job in jobs]
+        return results_of(
+            "job", jobs, statuses if transaction is None else ["outbox" for _ in jobs]
+        )
 
-    def _add(self, job: Outgoing, transaction: object = None) -> AddStatus:
+    def _add(self, job: Outgoing, transaction: object = None) -> Status:
         status: AddStatus = "added"
         if (earlier := self._by_id.get(job.id)) is not None:
             is_recent = self._clock.now - earlier.added < _JOB_ID_SECONDS
             is_kept = is_recent and "##reuse" not in job.headers
             is_taken = is_kept or earlier.state in ("waiting", "running")
             if is_taken and not job.replace and not earlier.is_stopping:
-                return "duplicate"
+                return self._status_of_repeat(earlier, job)
             may_follow = not job.replace or job.replace == "after" or transaction is not None
             if earlier.state == "running" and not may_follow and not earlier.is_stopping:
                 return "running"

@@ -281,6 +281,7 @@ class NewJob[Data = Any]:
     max_run_time: Duration | None = None
     replace: bool | Literal["after"] = False
     reuse_id: bool = False
+    skip_if_taken: bool = False
     children: Iterable[NewJob[Any]] | None = None
 
 
@@ -296,6 +297,7 @@ class NewMessage:
     delay: Duration | datetime | None = None
     priority: int = 0
     headers: Mapping[str, str] | None = None
+    skip_if_taken: bool = False
 
 
 @explained()

@@ -283,6 +283,7 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
         max_run_time: Duration | None = None,
         replace: bool | Literal["after"] = False,
         reuse_id: bool = False,
+        skip_if_taken: bool = False,
         children: Iterable[NewJob[Any]] | None = None,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
@@ -291,9 +292,8 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
 
         Args:
             data: Any value that JSON can hold.
-            id: A job is not added if one with its id is pending, or was added in the last hour.
-                An id must be unique in the queue, not only within a key, and a repeat must have
-                the same key. It is random by default.
+            id: It is taken while its job is pending, and for an hour after the add. The same job
+                is then a duplicate, and another one is refused. It is random by default.
             key: The key for `order_by` and `fair_by`. A queue that has neither refuses it.
             delay: How long the job waits, or until when. A negative one means now.
             priority: The lowest runs first.
@@ -308,6 +308,7 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
                 told that nothing has changed, so there `True` means `"after"`.
             reuse_id: The id is taken only while an earlier job with it is waiting, delayed or
                 running, and not for the rest of the hour.
+            skip_if_taken: The job is a duplicate if its id is taken, even by other content.
             children: Up to 10,000 jobs without ids, which are added atomically with this one. This
                 job runs once every child has ended, also if some are dead, and its handler reads
                 them with `children_of(job.id)`. The queue needs `keep_results`, and no `order_by`.
@@ -317,6 +318,7 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
                 It replaces the queue's `timeout`.
 
         Raises:
+            IdTakenError: The id belongs to a job with other data, name, key or children.
             RefusedError: For example with the code `TOPIC_FULL` or `AUTH_FAILED`.
             UnavailableError: The job may be stored. It is safe to add it with the error's `id`.
         """
@@ -335,6 +337,7 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
             max_run_time=max_run_time,
             replace=replace,
             reuse_id=reuse_id,
+            skip_if_taken=skip_if_taken,
             children=children,
         )
         return self.add_bulk([job], transaction=transaction, enqueue_timeout=enqueue_timeout)[0]
@@ -349,7 +352,7 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
         """Add many jobs in order, with one request for up to 1,000.
 
         `enqueue_timeout` applies to each request. A call that fails may have added some jobs. It is
-        safe to add all with the error's `ids`.
+        safe to add all with the error's `ids`. An `IdTakenError` comes once all others are added.
         """
         waiter = Waiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
         return run_blocking(self._add(waiter, jobs, transaction))
@@ -449,6 +452,7 @@ class AsyncQueue[Data = Any](_BaseQueue, AsyncClosing, AsyncJobMethods[Data], As
         max_run_time: Duration | None = None,
         replace: bool | Literal["after"] = False,
         reuse_id: bool = False,
+        skip_if_taken: bool = False,
         children: Iterable[NewJob[Any]] | None = None,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
@@ -469,6 +473,7 @@ class AsyncQueue[Data = Any](_BaseQueue, AsyncClosing, AsyncJobMethods[Data], As
             max_run_time=max_run_time,
             replace=replace,
             reuse_id=reuse_id,
+            skip_if_taken=skip_if_taken,
             children=children,
         )
         return (

@@ -82,6 +82,7 @@ _OPTIONS = [
     _Option("replace", "overwrite upsert debounce replace_existing", 'True or "after"', _JOB),
     _Option("children", "subtasks", "a list of NewJob, for which the job waits", _JOB),
     _Option("reuse_id", "reuse reusable_id", "True, together with an id", _JOB),
+    _Option("skip_if_taken", "skip_if_exists skip_existing", "True, together with an id", _JOB),
     _Option(
         "transaction", "tx session conn connection db using", "a database connection", _SENDING
     ),

@@ -27,7 +27,7 @@ def children_of(parent: NewJob, encode: Callable[[NewJob], Outgoing]) -> list[Ou
         if not isinstance(child, NewJob):
             advice = 'write children=[NewJob(data, name="page") for data in items]'
             raise TypeError(f"each child must be a tsq.NewJob, not {describe(child)}; {advice}")
-        if child.id is not None or child.replace or child.reuse_id:
+        if child.id is not None or child.replace or child.reuse_id or child.skip_if_taken:
             raise ValueError("nsqd names a child; the parent's id makes the add safe to repeat")
         if child.children is not None:
             raise ValueError("a child has no children; let the parent's handler add the next stage")

@@ -11,10 +11,11 @@ from typing import Any, Protocol
 
 from .._found import FoundJob
 from .._http.waiting import Waiter
-from .._models import Added, AddStatus, Json
+from .._models import Added, Json
 from .following import Updates
 from .hold import Hold
 from .outgoing import Outgoing
+from .taken_ids import Status
 
 
 class Topic(Protocol):
@@ -22,7 +23,7 @@ class Topic(Protocol):
 
     def configure(self, settings: Json) -> None: ...
 
-    def publish(self, message: Outgoing) -> AddStatus: ...
+    def publish(self, message: Outgoing) -> Status: ...
 
     async def check_key_in_transaction(self, waiter: Waiter) -> None: ...
 

@@ -5,7 +5,7 @@ from functools import partial
 
 from .._errors import RefusedError, TsqError
 from .._found import FoundJob
-from .._http.node import Node
+from .._http.node import MessagesRefused, Node
 from .._http.shared_calls import send_call
 from .._http.waiting import AsyncWaiter, Waiter
 from .._http.watcher import Watcher
@@ -21,6 +21,7 @@ from .outbox import Outbox
 from .outgoing import Outgoing, settings_for
 from .queue_channel import Needs, QueueChannel
 from .shared_adds import MAX_JOB_BYTES, SharedAdds
+from .taken_ids import Outcome, Status, exceptions_in, outcomes_of, results_of
 
 BATCH_JOBS = 1_000
 BATCH_BYTES = 256 * 1024
@@ -57,7 +58,7 @@ class Jobs:
             self._channel.declare_soon(needs)
             await self.outbox.write(waiter, transaction, rows)
             return [job.result("outbox") for job in jobs]
-        results = await self._send(waiter, jobs, has_key)
+        results = results_of("job", jobs, await self._send(waiter, jobs, has_key))
         self._channel.warn_of_run_time(max((job.max_run_time or 0 for job in members), default=0))
         # A mistyped path misses the first job too, and nsqd reports one that stops matching later.
         if jobs and not self._has_checked_key:
@@ -65,8 +66,8 @@ class Jobs:
             warn_of_missing_key(self._channel.topic, self._channel.settings_in_effect, jobs[0])
         return results
 
-    async def _send(self, waiter: Waiter, jobs: list[Outgoing], has_key: bool) -> list[Added]:
-        results: list[Added] = []
+    async def _send(self, waiter: Waiter, jobs: list[Outgoing], has_key: bool) -> list[Status]:
+        results: list[Status] = []
         count = 1  # Of the jobs in the current request.
         try:
             if has_key:
@@ -91,11 +92,16 @@ class Jobs:
                 error.detail += f" (the job at index {len(results)})"
             if results:
                 error.detail += f"; the first {len(results)} were added, so do not add them again"
+                error.detail += exceptions_in(results)
             raise
 
-    async def _add_one(self, waiter: Waiter, job: Outgoing) -> Added:
-        if job.is_call:
-            return await self._add_by_call(waiter, job)
+    async def _add_one(self, waiter: Waiter, job: Outgoing) -> Status:
+        try:
+            return await (self._add_by_call if job.is_call else self._publish)(waiter, job)
+        except MessagesRefused:
+            return "taken"
+
+    async def _publish(self, waiter: Waiter, job: Outgoing) -> Status:
         query = {**self._target, **job.query(job.job_headers()), "answer": "id"}
         may_share = isinstance(waiter, AsyncWaiter) and len(job.body) <= MAX_JOB_BYTES
 
@@ -114,18 +120,18 @@ class Jobs:
             send_shared if may_share else send_alone,
             needs=settings_for(job.headers) if job.headers else frozenset(),
         )
-        return job.result("duplicate" if is_duplicate else "added")
+        return "duplicate" if is_duplicate else "added"
 
     async def _add_batch(
         self, waiter: Waiter, jobs: list[Outgoing], entries: list[bytes]
-    ) -> list[Added] | None:
+    ) -> list[Outcome] | None:
         """Returns None if the jobs must be sent one by one."""
         body = b'{"messages":[%b]}' % b",".join(entries)
         try:
-            reply = await self._channel.call(
+            return await self._channel.call(
                 waiter,
-                lambda node, waiter: node.send_json(
-                    "POST", "/pub/batch", waiter, self._target, body
+                lambda node, waiter: outcomes_of(
+                    node.send_json("POST", "/pub/batch", waiter, self._target, body)
                 ),
                 needs=settings_for(name for job in jobs for name in job.headers),
             )
@@ -133,16 +139,13 @@ class Jobs:
             if error.code not in NO_BATCHES:
                 raise
             return None
-        return [
-            job.result("duplicate" if result["duplicate"] else "added")
-            for job, result in zip(jobs, reply["results"], strict=True)
-        ]
 
-    async def _add_by_call(self, waiter: Waiter, job: Outgoing) -> Added:
+    async def _add_by_call(self, waiter: Waiter, job: Outgoing) -> Status:
         call = operations.replacement_of(job, {"body": job.body.decode()})
         call["op"] = "replace" if job.replace else "add"
         needs = settings_for(name for one in job.family for name in one.headers)
-        return job.result((await self.answer(waiter, call, needs))["result"])
+        status: Status = (await self.answer(waiter, call, needs))["result"]
+        return status
 
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
         # A row is deleted only after nsqd has its job, so in this order a job cannot be missed.

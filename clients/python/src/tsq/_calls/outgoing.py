@@ -18,6 +18,7 @@ from .._models import Added, AddStatus, Json, NewJob, encode_json, new_added
 from .._runtime import running_job, warn_once
 from .data import encode_data
 
+SKIP_HEADER = "##skip_if_taken"
 _SETTING_FOR = {
     "##priority": "priorities",
     "##max_attempts": "message_retries",
@@ -31,6 +32,7 @@ _OPTION_FOR = {
     "##retry": "retry",
     "##max_run_time": "max_run_time",
     "##reuse": "reuse_id",
+    SKIP_HEADER: "skip_if_taken",
 }
 _WITHOUT_EFFECT = ("##id", "##once", "##due")
 _MARKS_OF_RECEIVED = frozenset(["##id", "##defer", "##trace_id"])
@@ -109,6 +111,9 @@ def outgoing(job: NewJob, body: bytes) -> Outgoing:
         if job.id is None:
             raise ValueError("reuse_id needs an id")
         headers["##reuse"] = "true"
+    if job.skip_if_taken is not False:
+        _check_skip(job)
+        headers[SKIP_HEADER] = "true"
     delay = run_time = None
     if isinstance(job.delay, datetime):
         if delay := seconds_until(job.delay, "delay"):
@@ -121,6 +126,15 @@ def outgoing(job: NewJob, body: bytes) -> Outgoing:
     unique = _random_uuid()
     token = job.id and unique
     return Outgoing(body, job.id or unique, job.key, delay, headers, job.replace, token, run_time)
+
+
+def _check_skip(job: NewJob) -> None:
+    if job.skip_if_taken is not True:
+        raise TypeError(f"skip_if_taken must be True or False, not {describe(job.skip_if_taken)}")
+    if job.id is None:
+        raise ValueError("skip_if_taken needs an id")
+    if job.replace:
+        raise ValueError("give either skip_if_taken or replace")
 
 
 def outgoing_event(given: NewJob, body: bytes) -> Outgoing:

@@ -9,15 +9,16 @@ from .._errors import RefusedError, TsqError
 from .._http.node import Node
 from .._http.transport import Transport
 from .._http.waiting import Waiter
-from .._models import Added, AddStatus, Json, encode_json, new_added
+from .._models import Json, encode_json
 from .effects import TopicEffects
 from .jobs import BATCH_BYTES, BATCH_JOBS, NO_BATCHES
 from .outgoing import Outgoing
+from .taken_ids import Outcome, outcome_of, outcomes_of
 from .topic import DeclaredTopic
 
 _MAY_HAVE_STORED = ("TIMEOUT", "DISCONNECTED", "BAD_RESPONSE", "TOPIC_FULL", "HTTP_5", "PUB_FAILED")
-_Request = Callable[[Node, Waiter, Json], Awaitable[list[bool]]]
-"""Takes the query, and returns whether each message is a duplicate."""
+_Request = Callable[[Node, Waiter, Json], Awaitable[list[Outcome]]]
+"""Takes the query, and returns the outcome of each message."""
 
 
 @dataclass(slots=True)
@@ -25,13 +26,9 @@ class Event:
     """A message, and what has become of it."""
 
     message: Outgoing
-    status: AddStatus | None = None
+    status: Outcome | None = None
     may_be_stored: bool = False
     """Whether a request has had no clear outcome. A duplicate may then be of that request."""
-
-    def result(self) -> Added:
-        assert self.status is not None
-        return new_added(self.message.id, self.status)
 
 
 class Publisher:
@@ -61,14 +58,15 @@ class Publisher:
 
         async def attempt(node: Node, waiter: Waiter) -> None:
             try:
-                duplicates = await send(node, waiter, query)
+                outcomes = await send(node, waiter, query)
             except BaseException as error:
                 if not isinstance(error, TsqError) or error.code.startswith(_MAY_HAVE_STORED):
                     for event in events:
                         event.may_be_stored = True
                 raise
-            for event, is_duplicate in zip(events, duplicates, strict=True):
-                event.status = "duplicate" if is_duplicate and not event.may_be_stored else "added"
+            for event, outcome in zip(events, outcomes, strict=True):
+                is_own = outcome == "duplicate" and event.may_be_stored
+                event.status = "added" if is_own else outcome
             for event in events:
                 await self._effects.check(node, waiter, name, event.message)
 
@@ -77,15 +75,16 @@ class Publisher:
         )
 
 
-async def _send_one(message: Outgoing, node: Node, waiter: Waiter, query: Json) -> list[bool]:
+async def _send_one(message: Outgoing, node: Node, waiter: Waiter, query: Json) -> list[Outcome]:
     query = {**query, **message.query(message.headers), "answer": "id"}
-    return [await node.send("POST", "/pub", waiter, query, message.body) == b"OK"]
+    return [await outcome_of(node.send("POST", "/pub", waiter, query, message.body))]
 
 
-async def _send_batch(entries: list[bytes], node: Node, waiter: Waiter, query: Json) -> list[bool]:
+async def _send_batch(
+    entries: list[bytes], node: Node, waiter: Waiter, query: Json
+) -> list[Outcome]:
     body = b'{"messages":[%b]}' % b",".join(entries)
-    reply = await node.send_json("POST", "/pub/batch", waiter, query, body)
-    return [result["duplicate"] for result in reply["results"]]
+    return await outcomes_of(node.send_json("POST", "/pub/batch", waiter, query, body))
 
 
 def _batches(events: list[Event]) -> Iterator[tuple[list[Event], list[bytes]]]:

@@ -42,6 +42,12 @@ class TokensPending(UnavailableError):
     results: Sequence[Json] = ()
 
 
+class MessagesRefused(RefusedError):
+    """Some ids of a request are taken. For a batch, `messages` has the outcome of each."""
+
+    messages: Sequence[Json] = ()
+
+
 class Node:
     """One address: an nsqd, or a load balancer in front of several."""
 
@@ -210,6 +216,10 @@ class Node:
         cause = cause or _CAUSE_BY_CODE.get(code, "")
         detail = printable(f"{reply.get('detail') or cause or f'status {status}'} ({url})")
         self.is_down = code in _DOWN_CODES
+        if code == "ID_TAKEN":
+            refusal = MessagesRefused(code, detail)
+            refusal.messages = reply.get("messages", ())
+            return refusal
         if "results" in reply:
             pending = TokensPending(code, detail)
             pending.results = reply["results"]

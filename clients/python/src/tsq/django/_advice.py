@@ -31,6 +31,7 @@ FOR_TASKS = _table(
         "task_id job_id id unique": "write job_options(id=...)",
         "key": "write job_options(key=...)",
         "replace": "write job_options(id=..., replace=True)",
+        "skip_if_taken": "write job_options(id=..., skip_if_taken=True)",
         "reuse_id": "write job_options(id=..., reuse_id=True)",
         "headers": "write job_options(headers=...)",
         "enqueue_timeout": "write job_options(enqueue_timeout=seconds)",

@@ -23,13 +23,13 @@ from .._queue import AsyncQueue, Queue
 from .._runtime import warn_once
 from .._worker.handlers import Unhandled
 from ..testing import FakeServer
-from ._advice import FOR_TASKS, TAKEN_ID
+from ._advice import FOR_TASKS
 from ._children import Child
 from ._commit import send_after_commit, transactions_to_await
 from ._commit_queue import CommitQueue
 from ._job_options import TsqTask, options_of
 from ._outbox_queue import OutboxQueue, faked_transactions
-from ._results import read_result
+from ._results import outcome_of_holder, read_result
 from ._running import check_arguments, find_task, placement_of, run_task
 from ._settings import arguments_of, check_entry, schedules_by_queue
 from ._tasks import BaseTaskBackend, new_result, signals, update
@@ -191,8 +191,10 @@ class Backend(BaseTaskBackend):
         return NewJob(data, **options)
 
     def _enqueued(self, result: Any, added: Added) -> Any:
-        if added.duplicate:  # A result has no status for that.
-            warn_once(f"{result.task.module_path} is not enqueued, since {TAKEN_ID}")
+        if added.duplicate:  # The result is that of the task that has the id, which may have ended.
+            name = result.task.queue_name
+            has_results = name in self._names_with_results()
+            update(result, **outcome_of_holder(self.queue(name), added.id, has_results))
         update(result, id=added.id, enqueued_at=timezone.now())
         signals.task_enqueued.send(type(self), task_result=result)
         return result

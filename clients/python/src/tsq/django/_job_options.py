@@ -21,6 +21,7 @@ NAMES = (
     "replace",
     "retry",
     "reuse_id",
+    "skip_if_taken",
 )
 _USING = ("priority", "queue_name", "run_after", "backend")
 _DECORATOR = ("priority", "queue_name", "backend", "takes_context")
@@ -56,8 +57,9 @@ def job_options(task: Any = None, /, **options: Any) -> Any:
     """Return a copy of a task with options of `Queue.add`. Without a task, this is a decorator.
 
     The options are `attempts`, `retry`, `max_run_time`, `id`, `key`, `replace`, `reuse_id`,
-    `headers`, `children` and `enqueue_timeout`. With `replace=True`, a task whose id is running
-    runs after that one. With `children=[child(task, ...)]`, it runs once those tasks have ended.
+    `skip_if_taken`, `headers`, `children` and `enqueue_timeout`. With `replace=True`, a task whose
+    id is running runs after that one. With `children=[child(task, ...)]`, it runs once those tasks
+    have ended.
     """
     _refuse_unknown(options, NAMES, "job_options")
     if options.get("children") is not None:

@@ -8,7 +8,7 @@ from typing import Any
 
 from django.conf import settings
 
-from .._errors import ResultError
+from .._errors import RefusedError, ResultError
 from .._found import FoundJob
 from .._http.waiting import Waiter, run
 from .._queue import Queue
@@ -47,6 +47,31 @@ def read_result(alias: str, queues: dict[str, Queue], id: str) -> Any:
     update(result, enqueued_at=_local(job.added), started_at=started, last_attempted_at=started)
     update(result, worker_ids=workers, **_outcome_of(queues[name], job))
     return result
+
+
+def outcome_of_holder(queue: Queue, id: str, has_results: bool) -> dict[str, Any]:
+    """The fields of a duplicate's result, from the task that holds its id."""
+    job = None
+    try:
+        job = queue.find(id)
+        state: str = "not_found" if job is None else job.state
+    except RefusedError as error:
+        if error.code != "UNAUTHORIZED":
+            raise
+        # Unlike `find`, this needs only the permission to publish. It changes nothing.
+        call = {"op": "cancel", "id": id, "dry_run": True}
+        result = run(queue._jobs.answer(Waiter(), call))["result"]
+        state = "waiting" if result == "cancelled" else result
+    if job is not None and has_results:
+        return _outcome_of(queue, job)
+    status = base.TaskResultStatus
+    if state in _STATUS_BY_STATE:
+        return {"status": status[_STATUS_BY_STATE[state]]}
+    if state == "finished":
+        missing = ResultError(id, "no_result", "it has run before, and its result is not known")
+        return {"status": SUCCESSFUL, "_return_value": missing}
+    text = (job and job.error) or f"the earlier task with the id {id!r} has the state {state}"
+    return {"status": status.FAILED, "errors": [_error_of(text, text)]}
 
 
 def _outcome_of(queue: Queue, job: FoundJob) -> dict[str, Any]:

@@ -1,0 +1,75 @@
+package tsqtest
+
+// What makes two messages with one id the same work.
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"math/big"
+	"reflect"
+	"slices"
+
+	tsq "tsq.invalid/tsq.git/clients/go"
+)
+
+// A content is what nsqd compares.
+type content struct {
+	Data      any
+	Name, Key string
+	Children  []content
+}
+
+// A number is the exact value of a JSON number.
+type number string
+
+func contentOf(m message, children []call) content {
+	own := content{Data: valueOf(slices.Concat(m.Bytes, []byte(m.Body))), Name: m.Headers["name"], Key: cmp.Or(m.Key, m.Headers["##key"])}
+	if children != nil {
+		own.Children = []content{}
+	}
+	for _, c := range children {
+		child := message{Body: c.Body}
+		_ = json.Unmarshal([]byte(cmp.Or(c.HeadersJSON, "{}")), &child.Headers) // the library has encoded it
+		own.Children = append(own.Children, contentOf(child, nil))
+	}
+	return own
+}
+
+// valueOf makes all spellings of a JSON value equal. Any other body stays as it is.
+func valueOf(body []byte) any {
+	var value any
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	if decoder.UseNumber(); !json.Valid(body) || decoder.Decode(&value) != nil {
+		return body
+	}
+	return withExactNumbers(value)
+}
+
+func withExactNumbers(value any) any {
+	switch value := value.(type) {
+	case json.Number:
+		if exact, ok := new(big.Rat).SetString(string(value)); ok {
+			return number(exact.RatString())
+		}
+	case []any:
+		for i, item := range value {
+			value[i] = withExactNumbers(item)
+		}
+	case map[string]any:
+		for name, member := range value {
+			value[name] = withExactNumbers(member)
+		}
+	}
+	return value
+}
+
+// statusOfRepeat says what becomes of a message whose id the earlier one holds.
+func statusOfRepeat(earlier *job, m message, own content) tsq.AddStatus {
+	source, isStated := earlier.topic.settings["dedupe_by"]
+	skips := m.Headers["##skip_if_taken"] == "true" || m.Headers["##reuse"] == "true" || isStated && source != "id"
+	if skips || reflect.DeepEqual(earlier.content, own) {
+		return tsq.StatusDuplicate
+	}
+	return tsq.StatusTaken
+}

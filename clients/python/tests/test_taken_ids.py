@@ -1,0 +1,51 @@
+"""An id is a duplicate only of the same work, with nsqd and with a FakeServer."""
+
+import asyncio
+from contextlib import nullcontext
+
+import pytest
+
+import tsq
+from tsq.testing import FakeServer
+
+
+@pytest.fixture(params=[True, False])
+def either_server(request):
+    with FakeServer() if request.param else nullcontext():
+        yield
+
+
+@pytest.mark.usefixtures("either_server")
+def test_a_job_with_other_content_is_refused(queue):
+    queue.add({"a": 1, "b": "é"}, id="a")
+    assert queue.add({"b": "é", "a": 1.0}, id="a", delay=5).duplicate
+    for data, name in ({"a": True, "b": "é"}, None), ({"a": 1, "b": "é"}, "other"):
+        with pytest.raises(tsq.IdTakenError, match=r"skip_if_taken.*replace.*reuse_id") as raised:
+            queue.add(data, id="a", name=name)
+        assert (raised.value.code, raised.value.id) == ("ID_TAKEN", "a")
+    assert queue.add(2, id="a", skip_if_taken=True).duplicate
+    with pytest.raises(ValueError, match="skip_if_taken needs an id"):
+        queue.add(2, skip_if_taken=True)
+
+
+@pytest.mark.usefixtures("either_server")
+def test_a_bulk_adds_all_but_the_refused_jobs(queue):
+    jobs = [tsq.NewJob(data, id=id) for data, id in zip([1, 2, 1, 3], "aaab", strict=True)]
+    with pytest.raises(tsq.IdTakenError, match="at index 1;") as raised:
+        queue.add_bulk([*jobs, tsq.NewJob(4, id="c", replace=True)])
+    assert (raised.value.indexes, queue.counts().waiting) == ([1], 3)
+
+
+@pytest.mark.usefixtures("either_server")
+def test_a_refusal_fails_only_its_own_coroutine(topic, url):
+    async def main():
+        async with tsq.AsyncQueue(topic, url) as queue, tsq.AsyncClient(url) as client:
+            await queue.add(0, id="a")
+            await client.publish(f"{topic}-events", 0, id="a")
+            adds = [queue.add(1, id=id) for id in "bcad"]
+            publishes = [client.publish(f"{topic}-events", 1, id=id) for id in "bcad"]
+            skip = client.publish(f"{topic}-events", 1, id="a", skip_if_taken=True)
+            return await asyncio.gather(*adds, *publishes, skip, return_exceptions=True)
+
+    outcomes = [getattr(one, "status", None) or one.code for one in asyncio.run(main())]
+    assert outcomes == 2 * ["added", "added", "ID_TAKEN", "added"] + ["duplicate"]
