@@ -26,10 +26,9 @@ type AddOptions = PublishOptions
 type Replace string
 
 const (
-	// ReplaceWaiting replaces a waiting or delayed job, and changes nothing if the job is running.
-	// A transaction cannot be told that, so there it is the same as ReplaceAfterRun.
+	// ReplaceWaiting replaces a waiting or delayed job. If the job is running, the new one runs after it.
 	ReplaceWaiting Replace = "waiting"
-	// ReplaceAfterRun does the same, but if the job is running, the new one runs after it.
+	// ReplaceAfterRun is the same as ReplaceWaiting.
 	ReplaceAfterRun Replace = "after"
 )
 
@@ -42,7 +41,7 @@ const (
 	StatusDuplicate AddStatus = "duplicate" // the id is taken, so nothing has changed
 	StatusTaken     AddStatus = "taken"     // the id is taken by other content, so the call returns ErrIDTaken
 	StatusReplaced  AddStatus = "replaced"
-	StatusRunning   AddStatus = "running" // the job to replace has started, so nothing has changed
+	StatusRunning   AddStatus = "running" // only from nsqd 0.9.0, which does not replace a running job
 	StatusOutbox    AddStatus = "outbox"  // it reaches nsqd if the transaction commits
 )
 

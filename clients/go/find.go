@@ -58,7 +58,7 @@ type FoundJob[T any] struct {
 	// Worker is the consumer that runs the job, or that ran it last.
 	Worker string
 	// Running is the earlier job with this id, while this one waits for the end of that run.
-	// See [ReplaceAfterRun].
+	// See [ReplaceWaiting].
 	Running *FoundJob[T]
 	// Result is what its handler has returned, if the queue has KeepResults.
 	Result json.RawMessage

@@ -45,7 +45,7 @@ func TestAHandlerThatAddsItsOwnIDIsWarned(t *testing.T) {
 		}{
 			{"q", "a", "", false, true},
 			{"q", "a", "", true, !isTx},
-			{"q", "a", tsq.ReplaceWaiting, false, !isTx},
+			{"q", "a", tsq.ReplaceWaiting, false, false},
 			{"q", "a", tsq.ReplaceAfterRun, false, false},
 			{"q", "b", "", false, false},
 			{"q", "b", "", true, false},

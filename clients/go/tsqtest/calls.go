@@ -19,7 +19,6 @@ type call struct {
 	BodyBase64                      []byte `json:"body_base64"`
 	HeadersJSON                     string `json:"headers_json"`
 	DelayMs                         int64  `json:"delay_ms"`
-	AfterRun                        bool   `json:"after_run"`
 	IfID                            string `json:"if_id"`
 	Running                         bool
 	State                           tsq.State
@@ -185,8 +184,6 @@ func (s *Server) replace(t *topic, c call) object {
 	case c.IfID != "" && (earlier == nil || earlier.messageID != c.IfID || !earlier.hasNotStarted()):
 		return object{"outcome": "unchanged", "result": "changed"}
 	case earlier == nil:
-	case earlier.State == tsq.Running && !c.AfterRun && !earlier.isStopping:
-		return object{"outcome": "unchanged", "result": tsq.StatusRunning}
 	case earlier.State == tsq.Running:
 		status = tsq.StatusReplaced
 	case earlier.hasNotStarted():

@@ -205,10 +205,17 @@ def test_a_postponement_until_the_past_runs_the_job_again_at_once(server, delay)
     assert attempts == [1, 1]
 
 
-def test_replacing_a_running_job_names_the_option_that_waits(server, caplog):
+def test_replacing_a_running_job_runs_the_new_one_afterwards(server, caplog):
     (queue := Queue("mail")).add(1, id="a")
-    server.run("mail", lambda job: queue.add(2, id="a", replace=True))
-    assert 'replace="after"' in caplog.text
+    seen = []
+
+    def handle(job):
+        seen.append(job.data)
+        if job.data == 1:
+            seen.append(queue.add(2, id="a", replace=True).status)
+
+    server.run("mail", handle)
+    assert (seen, caplog.text) == ([1, "replaced", 2], "")
 
 
 def test_a_blocking_call_on_an_event_loop_names_the_other_class(server, caplog):

@@ -194,7 +194,7 @@ def test_a_job_that_adds_its_own_id_learns_of_replace(server, caplog, name, id, 
     Queue("mail").add(1, id="a")
     Queue(name).add(1, id=id, delay=60)
     asyncio.run(server.run_async("mail", handle))
-    assert said(caplog, 'replace="after"') == [True] * count
+    assert said(caplog, "replace=True") == [True] * count
 
 
 def test_a_cancellation_of_what_is_no_waiting_job_gets_advice(server, caplog):

@@ -14,7 +14,7 @@ import {
 
 const KEEP_LAST: JobOptions = {
   bullmq: { deduplication: { id: 'doc', keepLastIfActive: true } },
-  tsq: { id: 'doc', replace: 'after' },
+  tsq: { id: 'doc', replace: true },
 }
 
 /** The guide's recipe for `keepLastIfActive`. */
@@ -195,7 +195,7 @@ export const ADDING: readonly Scenario[] = [
   },
   {
     row: '`keepLastIfActive`',
-    says: "`replace: 'after'`",
+    says: '`replace: true`',
     async play(side) {
       await side.work({ concurrency: 2 })
       await keepLast(side, 'slow')
@@ -255,12 +255,12 @@ export const ADDING: readonly Scenario[] = [
   },
   {
     row: 'Debouncing',
-    says: "`replace: 'after'`",
+    says: '`replace: true`',
     async play(side) {
       const delay = HOUR_MS
       const options: JobOptions = {
         bullmq: { delay, deduplication: { id: 'doc', ttl: delay, extend: true, replace: true } },
-        tsq: { delay, id: 'doc', replace: 'after' },
+        tsq: { delay, id: 'doc', replace: true },
       }
       await side.work()
       await side.addAll(['first', 'slow'], options)

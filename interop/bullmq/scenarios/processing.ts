@@ -102,7 +102,7 @@ export const PROCESSING: readonly Scenario[] = [
   },
   {
     row: '`job.updateData` before a retry',
-    says: "`replace: 'after'`",
+    says: '`replace: true`',
     async play(side) {
       await side.add('first', { bullmq: { attempts: 2, backoff: HOUR_MS } })
       await side.work({
@@ -112,7 +112,7 @@ export const PROCESSING: readonly Scenario[] = [
           throw new Error('again')
         },
         tsq: ({ id, data }, { queue }) =>
-          data === 'first' && queue.add('second', { id, replace: 'after', delay: HOUR_MS }),
+          data === 'first' && queue.add('second', { id, replace: true, delay: HOUR_MS }),
       })
       await side.settle()
       return [await side.find('first'), await side.skipDelays()]

@@ -61,7 +61,11 @@ export function tableOf(keepsRecords: boolean): Record<State, Row> {
     waiting: pending('waiting'),
     delayed,
     retrying: delayed,
-    running: { ...unchanged('running old', 'running'), replace: ['running'], reuse: ['duplicate'] },
+    running: {
+      ...unchanged('running old', 'running'),
+      replace: ['replaced', 'delayed new, running old'],
+      reuse: ['duplicate'],
+    },
     following: {
       ...unchanged('delayed next, running old', 'delayed'),
       cancel: [false, 'running old'],

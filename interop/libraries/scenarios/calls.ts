@@ -94,14 +94,14 @@ export const CALLS: Scenarios = {
     )
   },
 
-  async 'replaces a job on the node that has it, unless it runs'(stage) {
+  async 'replaces a job on the node that has it, also while it runs'(stage) {
     await stage.caller().add(ANN, { id: 'one' })
     const caller = stage.caller({ urls: [`http://${stage.servers.other.httpAddress}`, stage.url] })
     const statusOf = async (replace: unknown): Promise<unknown> =>
       (await caller.add({ to: 'bob', ms: DAY_MS }, { id: 'one', replace })).status
     assert.equal(await statusOf(true), 'replaced')
     assert.equal((await stage.worker().seen('begin'))[0]!.subject, 'bob')
-    assert.deepEqual([await statusOf(true), await statusOf('after')], ['running', 'replaced'])
+    assert.deepEqual([await statusOf(true), await statusOf('after')], ['replaced', 'replaced'])
   },
 
   async 'gives a job its own attempts and backoff'(stage) {

@@ -231,6 +231,7 @@ export {
 export {
   ASSUMED_SCOPE,
   DECLARED,
+  isOfQueue,
   type DeclaredValues,
   decodeDeclared,
   HOLD_UNTIL,

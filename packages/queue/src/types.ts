@@ -208,9 +208,8 @@ export interface JobOptions<Child = ChildOptions> {
    * Removes the pending job with this `id`, if there is one, and adds this one, atomically. The new
    * job keeps none of its options, not even its delay, and goes behind the jobs that are waiting.
    * So a job that is always replaced before its turn never runs.
-   * To change only some options, call `update()`. If the pending job is running, `true` changes nothing.
-   * With `after` the new job then runs when that run has ended, and the earlier one is not retried.
-   * A replacement that goes through the outbox always does that.
+   * To change only some options, call `update()`. If that job is running, the new job runs when
+   * that run has ended, and the earlier one is not retried. `'after'` is the same as `true`.
    */
   readonly replace?: boolean | 'after' | undefined
   /**
@@ -254,8 +253,9 @@ export interface AddOptions<Child = ChildOptions> extends JobOptions<Child> {
 export interface AddResult {
   readonly id: string
   /**
-   * What the call did. Nothing was changed if it is `duplicate` (a repeat, or skipped) or `running` (the
-   * job to replace has started). `outbox` means that the job is in the outbox, for the relay.
+   * What the call did. Nothing was changed if it is `duplicate` (a repeat, or skipped). `outbox` means
+   * that the job is in the outbox, for the relay. `running` comes only from nsqd 0.9.0, which does
+   * not replace a job that has started.
    */
   readonly status: 'added' | 'duplicate' | 'replaced' | 'running' | 'outbox'
   /**
@@ -336,7 +336,7 @@ export interface FoundJob<Input = unknown, Result = unknown> {
   /** With `keepResults`: why that value could not be stored. */
   readonly resultError?: string
   /**
-   * Present if this job was added with `replace: 'after'`, and waits for the run of the job that it
+   * Present if this job was added with `replace`, and waits for the run of the job that it
    * has replaced. This is that job.
    */
   readonly running?: FoundJob<Input, Result>

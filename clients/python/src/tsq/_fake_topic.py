@@ -181,12 +181,12 @@ class FakeTopic:
                 raise ValueError(problem)
             code = "RESULTS_NOT_KEPT" if problem == NEEDS_RESULTS else "CHILDREN_NOT_SUPPORTED"
             raise RefusedError(code, problem)
-        statuses = [self._add(job, transaction) for job in jobs]
+        statuses = [self._add(job) for job in jobs]
         return results_of(
             "job", jobs, statuses if transaction is None else ["outbox" for _ in jobs]
         )
 
-    def _add(self, job: Outgoing, transaction: object = None) -> Status:
+    def _add(self, job: Outgoing) -> Status:
         status: AddStatus = "added"
         if (earlier := self._by_id.get(job.id)) is not None:
             is_recent = self._clock.now - earlier.added < _JOB_ID_SECONDS
@@ -194,9 +194,6 @@ class FakeTopic:
             is_taken = is_kept or earlier.state in ("waiting", "running")
             if is_taken and not job.replace and not earlier.is_stopping:
                 return self._status_of_repeat(earlier, job)
-            may_follow = not job.replace or job.replace == "after" or transaction is not None
-            if earlier.state == "running" and not may_follow and not earlier.is_stopping:
-                return "running"
             if earlier.state == "waiting":
                 earlier.state = status = "replaced"
                 self._cancel_children(earlier)

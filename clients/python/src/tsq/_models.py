@@ -334,7 +334,7 @@ class Added:
     duplicate: bool
     """Whether nsqd already had this id from another call."""
     status: AddStatus
-    """With `running`, the job to replace has started, and nothing has changed."""
+    """`running` comes only from nsqd 0.9.0, which does not replace a job that has started."""
 
 
 def new_added(id: str, status: AddStatus) -> Added:

@@ -191,7 +191,7 @@ class _BaseQueue:
                 # The relay would meet the same duplicate, and could not tell anyone.
                 is_dropped = result.duplicate or (result.status == "outbox" and not one.replace)
                 if is_dropped and self._is_running_here(one.id):
-                    advice = 'to run it again, write replace="after", or raise Postpone(seconds)'
+                    advice = 'to run it again, write replace=True, or raise Postpone(seconds)'
                     warn_once(f"a job that adds its own id makes only a duplicate; {advice}")
         return results
 
@@ -303,9 +303,8 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
             retry: Replaces the queue's `retry` for this job.
             max_run_time: How long each attempt may run, from 1 s to 7 days. It replaces the queue's
                 setting of that name.
-            replace: Replace the waiting or delayed job with this id. If that is running, nothing
-                changes, but with `"after"` the new job runs after it. A `transaction` cannot be
-                told that nothing has changed, so there `True` means `"after"`.
+            replace: Replace the waiting or delayed job with this id. If that is running, the new
+                job runs after it. `"after"` is the same as `True`.
             reuse_id: The id is taken only while an earlier job with it is waiting, delayed or
                 running, and not for the rest of the hour.
             skip_if_taken: The job is a duplicate if its id is taken, even by other content.

@@ -68,7 +68,7 @@ export interface ReplaceOptions {
   readonly headers?: Readonly<Record<string, unknown>> | undefined
   /** Unique to this replacement. A repeat with the same token within `dedupe_for` changes nothing. */
   readonly token?: string | undefined
-  /** If the earlier message is in flight, store this one anyway, and deliver it when that delivery has ended. */
+  /** With `ifId`: replace that message even if it is in flight. Any other replacement does so anyway, and is delivered when that delivery has ended. */
   readonly afterRun?: boolean | undefined
   /** Replace only the message with this message id. If it is no longer waiting or deferred, the result is `changed`. */
   readonly ifId?: string | undefined
@@ -82,7 +82,7 @@ export interface ReplaceOptions {
 }
 
 export interface Replaced {
-  /** `added`: no message with the id was pending. `duplicate`: this token was applied before. `running`: it is in flight, and nothing has changed. */
+  /** `added`: no message with the id was pending. `duplicate`: this token was applied before. `running`, only from nsqd 0.9.0: it is in flight, and nothing has changed. */
   readonly result: 'added' | 'replaced' | 'duplicate' | 'running' | 'changed'
   /** The id of the new message. */
   readonly id: string | undefined

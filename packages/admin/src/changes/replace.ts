@@ -40,8 +40,10 @@ export function replacing(
       })
       if (found === undefined) return { effect: 'change', summary: adds, notes: [], gaps: [] }
       const result = jobResult(found, {})
-      if (found.job?.state === 'running' && options.afterRun !== true)
-        return previewOf(result, { kind: 'none', summary: 'It cannot be replaced: it is running.' })
+      if (found.job?.state === 'running') {
+        const summary = `Replaces ${name} after its current run, which is not retried if it fails.`
+        return previewOf(result, { kind: 'change', summary })
+      }
       if (!isEditable(found.job)) return previewOf(result, { kind: 'change', summary: adds })
       const summary = `Replaces ${name}. Its data, key, due time and own headers are discarded.`
       return previewOf(result, { kind: 'loss', summary })

@@ -268,7 +268,7 @@ export const REPLACED = object(
   {
     result: choice(
       ['added', 'replaced', 'duplicate', 'running', 'changed'],
-      '`added`: no message with the id was pending. `replaced`: the pending message was replaced. `duplicate`: this token was applied before. `running`: the message is in flight, and nothing has changed. `changed`, only with `if_id`: that message is no longer waiting or deferred, and nothing is stored.',
+      '`added`: no message with the id was pending. `replaced`: the pending message was replaced. `duplicate`: this token was applied before. `running`, only from nsqd 0.9.0: the message is in flight, and nothing has changed. `changed`, only with `if_id`: that message is no longer waiting or deferred, and nothing is stored.',
     ),
   },
   { id: text('The id of the new message.'), ...onNode, ...scoped },

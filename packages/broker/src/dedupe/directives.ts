@@ -15,7 +15,7 @@ const CANCELLED = new HeaderFinder('##cancelled')
 export const REUSE = new HeaderFinder('##reuse')
 /** The message is a duplicate of the one with its id, even if their contents differ. */
 export const SKIP = new HeaderFinder(SKIP_HEADER)
-/** A replacement that meets a running message waits for the end of that run. */
+/** An update, or a replacement that its key would hold, is deferred until a run ends as all others are. */
 export const AFTER = new HeaderFinder('##after')
 /** The id of the only message that a replacement may supersede. It needs `Intake.replace`. */
 export const EXPECTS = new HeaderFinder('##expects')

@@ -19,7 +19,7 @@ export interface Intent {
   readonly id: string
   readonly action: 'add' | 'replace' | 'cancel'
   readonly token: string | undefined
-  /** `##after` */
+  /** False for an update without `##after`, which applies only to a message that has not started. */
   readonly waitsForRun: boolean
   /** `##expects` */
   readonly expected: string | undefined
@@ -49,12 +49,13 @@ export class IntentReader {
     const directive = directiveIn(source, headers, body)
     const replaces = directive === REPLACE
     const otherAction = directive === CANCEL ? 'cancel' : 'add'
+    const expected = replaces && EXPECTS.find(source, headers, body) ? textOf(EXPECTS) : undefined
     return {
       id: Buffer.from(value.bytes.subarray(value.start, value.end)).toString('latin1'),
       action: replaces ? 'replace' : otherAction,
       token: directive && textOf(directive),
-      waitsForRun: replaces && isSet(AFTER, source, headers, body),
-      expected: replaces && EXPECTS.find(source, headers, body) ? textOf(EXPECTS) : undefined,
+      waitsForRun: replaces && (expected === undefined || isSet(AFTER, source, headers, body)),
+      expected,
     }
   }
 

@@ -32,6 +32,7 @@ import {
   sparedBy,
   CANCELLATION_MARKER,
 } from './directives.ts'
+import { keepsIds } from './id-keepers.ts'
 import { IdTable } from './id-table.ts'
 import { PendingPairs } from './pending-pairs.ts'
 import { RunningIds } from './running-ids.ts'
@@ -128,7 +129,7 @@ export class PendingIds {
 
   constructor(part: TrackedPart, dedupeBy: string, seed: number, dedupeWithin?: string) {
     this.part = part
-    this.families = new StoredFamilies(part, (sequence) => this.#isPending(sequence))
+    this.families = new StoredFamilies(part, (sequence) => this.#isDeliverable(sequence))
     this.#dedupeBy = dedupeBy
     this.table = new IdTable(seed, (sequence) => this.#isPending(sequence))
     this.#id = new ValueFinder(dedupeBy, '##id')
@@ -176,7 +177,7 @@ export class PendingIds {
   findOtherRuns(id: Buffer): number[] {
     const holder = this.find(id, 0, id.length)
     const { hash } = this.table
-    // A replacement without `##after` comes too late for a run, which then shares the id.
+    // A replacement that only its key holds back leaves the run its retries, and so shares its id.
     const others = [...this.replacedRuns.find(hash), ...this.#shared.findAll(hash)]
     return others.filter((one) => one !== holder && this.isRunning(one))
   }
@@ -237,11 +238,19 @@ export class PendingIds {
     for (const { admin } of this.part.channels.values()) admin.scanBelow(end)
   }
 
-  /**
-   * Whether the message can still be delivered. An ephemeral channel of a durable topic only
-   * watches the topic, so such a channel neither keeps an id taken nor prevents a replacement.
-   */
+  /** Whether a channel that {@link keepsIds} can still deliver the message. */
   #isPending(sequence: number): boolean {
+    const { log, channels, releasedSequence } = this.part
+    if (sequence < log.firstSequence || !log.exists(sequence)) return false
+    if (sequence >= releasedSequence) return true
+    for (const channel of channels.values()) {
+      if (channel.admin.isPending(sequence) && keepsIds(this.part, channel)) return true
+    }
+    return false
+  }
+
+  /** Whether any durable channel can still deliver the message, so that a removal has work left. */
+  #isDeliverable(sequence: number): boolean {
     const { log, channels, releasedSequence, isEphemeral } = this.part
     if (sequence < log.firstSequence || !log.exists(sequence)) return false
     if (sequence >= releasedSequence) return true
@@ -252,18 +261,16 @@ export class PendingIds {
   }
 
   isRunning(sequence: number): boolean {
-    const { channels, isEphemeral } = this.part
-    for (const channel of channels.values()) {
-      if ((isEphemeral || !channel.isEphemeral) && channel.admin.isRunning(sequence)) return true
+    for (const channel of this.part.channels.values()) {
+      if (channel.admin.isRunning(sequence) && keepsIds(this.part, channel)) return true
     }
     return false
   }
 
   /** Whether a running message is cancelled in every channel that has it pending. */
   isStopping(sequence: number): boolean {
-    const { channels, isEphemeral } = this.part
-    for (const channel of channels.values()) {
-      if (channel.isEphemeral && !isEphemeral) continue
+    for (const channel of this.part.channels.values()) {
+      if (!keepsIds(this.part, channel)) continue
       if (channel.admin.isPending(sequence) && !channel.isStopped(sequence)) return false
     }
     return true
@@ -287,10 +294,9 @@ export class PendingIds {
    * reports such a message as dead, so its id must be free.
    */
   isDying(sequence: number): boolean {
-    const { channels, isEphemeral } = this.part
     let isDying = false
-    for (const channel of channels.values()) {
-      if (channel.isEphemeral && !isEphemeral) continue
+    for (const channel of this.part.channels.values()) {
+      if (!keepsIds(this.part, channel)) continue
       if (channel.admin.isDying(sequence)) isDying = true
       else if (channel.admin.isPending(sequence)) return false
     }
@@ -333,7 +339,8 @@ export class PendingIds {
     if (this.table.count < limit) return false
     const { log, channels, releasedSequence } = this.part
     let largest = 0
-    for (const { pendingCount } of channels.values()) largest = Math.max(largest, pendingCount)
+    for (const channel of channels.values())
+      if (keepsIds(this.part, channel)) largest = Math.max(largest, channel.pendingCount)
     return largest + log.countBetween(releasedSequence, log.endSequence) >= limit
   }
 
@@ -548,7 +555,7 @@ export class PendingIds {
           this.doubtful.add(sequence, sequence + 1)
         const named = this.#restoreFrame(sequence, frames, at, hasHeaders, dueMs)
         const earlier = this.#dropped.get(named) ?? named
-        if (earlier > 0 && this.#isPending(earlier)) superseded.push(earlier)
+        if (earlier > 0 && this.#isDeliverable(earlier)) superseded.push(earlier)
         if (dueMs === CANCELLATION_MARKER && !MOVED.findInFrame(frames, at)) cancelled.add(earlier)
         if (earlier > 0 && this.#waiting.get(sequence)?.runs.includes(earlier) !== true)
           this.#endLeases(earlier, sequence)
@@ -565,9 +572,9 @@ export class PendingIds {
     this.#waiting.clear()
     for (const { sequence, earlier, how, spared } of this.#sparing.splice(0)) {
       this.#endLeases(earlier, sequence, spared)
-      if (this.#isPending(earlier)) this.drop([earlier], log, [from, next], how, spared)
+      if (this.#isDeliverable(earlier)) this.drop([earlier], log, [from, next], how, spared)
     }
-    const left = [...new Set(superseded)].filter((sequence) => this.#isPending(sequence))
+    const left = [...new Set(superseded)].filter((sequence) => this.#isDeliverable(sequence))
     for (const how of REMOVALS) {
       const some = left.filter((sequence) => cancelled.has(sequence) === (how === 'cancelled'))
       if (some.length > 0) this.drop(some, log, [from, next], how)
@@ -607,7 +614,7 @@ export class PendingIds {
     const named = readSuperseded(frames, headers, body, this.part.idPrefixes, sequence) ?? 0
     const earlier = this.#dropped.get(named) ?? named
     this.#dropped.delete(named)
-    if (earlier > 0 && this.#isPending(earlier)) this.#dropped.set(sequence, earlier)
+    if (earlier > 0 && this.#isDeliverable(earlier)) this.#dropped.set(sequence, earlier)
   }
 
   #endLeases(earlier: number, successor: number, spared = NO_CHANNELS): void {
@@ -624,11 +631,11 @@ export class PendingIds {
   readReplayed(sequence: number, { bytes, start, hasHeaders, dueMs }: FoundFrame): number {
     const earlier = this.#restoreFrame(sequence, bytes, start, hasHeaders, dueMs, true)
     const record = this.#sparing.pop()
-    if (record !== undefined && this.#isPending(record.earlier)) {
+    if (record !== undefined && this.#isDeliverable(record.earlier)) {
       for (const { name, admin } of this.part.channels.values())
         if (!record.spared.includes(name)) admin.cancelAgain([record.earlier])
     }
-    return earlier < this.part.releasedSequence && this.#isPending(earlier) ? earlier : 0
+    return earlier < this.part.releasedSequence && this.#isDeliverable(earlier) ? earlier : 0
   }
 
   /**
@@ -680,7 +687,7 @@ export class PendingIds {
       return 0
     }
     if (!this.#id.find(frames, headers, body, end)) {
-      if (dueMs > 0 && this.#isPending(sequence)) this.#hasDeferredWithoutId = true
+      if (dueMs > 0 && this.#isDeliverable(sequence)) this.#hasDeferredWithoutId = true
       return 0
     }
     const { value } = this.#id

@@ -9,7 +9,7 @@ export class PublishFacts {
   wantsResult = false
   /** `##reuse`: an add is a duplicate only of a pending message. */
   reusesId = false
-  /** `##after`: a replacement may wait for the end of a run. */
+  /** `##after`: an update may wait for the end of a run, as every other replacement does. */
   acceptsWait = false
   /** Whether `##expects` names {@link earlier}. Read only for a probe, or if a result is wanted. */
   expectation: 'none' | 'met' | 'unmet' = 'none'
@@ -30,6 +30,8 @@ export class PublishFacts {
   isStopping = false
   /** It is stopping, and their common key keeps the new message from starting before its end. */
   holdsKey = false
+  /** It is running, and their common key makes a published replacement wait, in its place. */
+  ordersReplacement = false
   /** It is running, and another channel has it waiting. */
   isAlsoWaiting = false
   /** It is a run that was replaced before, so any new replacement waits for it. */
@@ -83,7 +85,8 @@ export function decide(facts: Readonly<PublishFacts>): Rejection | Acceptance {
   if (!isRunning || facts.holdsKey) return 'supersede'
   // A replacement can wait only for a run in the same log, because a channel postpones messages
   // per log.
-  const mayWait = facts.acceptsWait || facts.isStopping
+  const needsWait = facts.expectation === 'none' && !facts.ordersReplacement
+  const mayWait = needsWait || facts.acceptsWait || facts.isStopping
   if (action === 'replace' && mayWait && !facts.isAdopted) return 'supersede after run'
   if (facts.wantsResult) return 'running'
   if (action === 'add' || facts.isAwaited) return 'supersede'

@@ -30,8 +30,8 @@ export const HAS_HEADERS = 1
 /** Earlier messages of the same batch were published. */
 export const IS_CONTINUED = 2
 /**
- * The publisher will be told the result. A replacement of a running message is then not stored, and
- * reports `running`.
+ * The publisher will be told the result. A replacement that cannot wait for a running message is then
+ * not stored, and reports `running`.
  */
 export const WANTS_RESULT = 4
 /**
@@ -242,6 +242,11 @@ export class TrackedPublishes {
     facts.wantsResult = (flags & WANTS_RESULT) !== 0
     facts.reusesId = facts.recent > 0 && isSet(REUSE, source, headers, body)
     facts.acceptsWait = facts.isRunning && isSet(AFTER, source, headers, body)
+    facts.ordersReplacement =
+      mayFollow &&
+      facts.action === 'replace' &&
+      !facts.wantsResult &&
+      isBehindInKey(pending.part, earlier, source, [headers, body, end])
     facts.expectation = 'none'
     const mayExpect = (facts.isProbe || facts.wantsResult) && headers < body
     if (mayExpect && EXPECTS.find(source, headers, body)) {

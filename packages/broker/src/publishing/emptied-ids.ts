@@ -2,6 +2,7 @@
 // would. Otherwise publishing them again would be a duplicate of messages that were never handled.
 
 import type { ChannelLog } from '../channel/channel-log.ts'
+import { keepsIds } from '../dedupe/id-keepers.ts'
 import type { TrackedPart } from '../dedupe/pending-ids.ts'
 import { Holes, type Range } from '../log/holes.ts'
 import { PublishFailure, whenStored } from '../log/outcomes.ts'
@@ -20,7 +21,7 @@ export function freeUnreleasedIds(part: EmptiedPart, from: number, to: number): 
  * Calls `discard`, which empties, moves or deletes a channel. Frees the ids of the messages that were
  * waiting there before and are gone after. They are saved in `topic.json` before the channel's next checkpoint.
  *
- * It frees none if the topic has another durable channel. That one may have handled the messages, and
+ * It frees none if another channel {@link keepsIds}. That one may have handled the messages, and
  * a repeated publish would reach it again.
  */
 export function freeDiscardedIds(
@@ -49,9 +50,8 @@ function hasIds({ intake, traits }: EmptiedPart): boolean {
 }
 
 function isOnlyChannel(part: EmptiedPart, channel: ChannelLog): boolean {
-  const keepsIds = (one: ChannelLog): boolean => part.isEphemeral || !one.isEphemeral
-  if (!keepsIds(channel)) return false
-  return [...part.channels.values()].every((one) => one === channel || !keepsIds(one))
+  if (!keepsIds(part, channel)) return false
+  return [...part.channels.values()].every((one) => one === channel || !keepsIds(part, one))
 }
 
 /** Unread messages are taken as ranges, so their number does not matter. */

@@ -38,6 +38,14 @@ export function decodeDeclared(raw: RawValue | undefined): DeclaredValues {
   }
 }
 
+/** Every queue declares these defaults, and other declarations have little use for them. */
+const OF_QUEUE = ['max_reported_attempts', 'finish_on_shutdown']
+
+/** Whether a channel's declared values are those of a queue. */
+export function isOfQueue(declared: DeclaredValues): boolean {
+  return OF_QUEUE.some((setting) => setting in declared)
+}
+
 export function splitDeclared(
   overrides: DeclaredValues,
 ): [declared: DeclaredValues, others: DeclaredValues] {

@@ -350,6 +350,8 @@ export type TopicValues = ValuesOf<typeof topicTable> & {
 export type ChannelValues = ValuesOf<typeof channelTable> & {
   /** Set while the stored settings are unknown. */
   readonly isDamaged?: true
+  /** Set for a channel that a queue has declared as its own. */
+  readonly isOfQueue?: true
   /** For a channel that keeps dead letters: the topic that gets a record of each dropped one. */
   readonly droppedTo?: string | undefined
 }

@@ -6,7 +6,14 @@ import { encodeChecked } from '../json/checked-json.ts'
 import { NO_DEAD_LIMITS, withDeadLimits } from './dead-limits.ts'
 import { refuseNewer } from '../base/newer-format.ts'
 import { type SettingsCopy, type SharedPauses, sharedPausesIn } from './copy.ts'
-import { DECLARED, HOLD_UNTIL, holdEndOf, splitDeclared } from './declared.ts'
+import {
+  DECLARED,
+  decodeDeclared,
+  HOLD_UNTIL,
+  holdEndOf,
+  isOfQueue,
+  splitDeclared,
+} from './declared.ts'
 import type { RawValue } from './values/kinds.ts'
 import type { TopicRules } from './rules.ts'
 import {
@@ -161,7 +168,9 @@ export class TopicSettings {
   forChannel(name?: ChannelName, overrides?: SettingOverrides): ChannelValues {
     const values = channelValues(merge(this.#layersOf(name, overrides)), this.#rules.limits)
     if (this.isDamaged) return { ...values, isDamaged: true }
-    return name === KEPT ? withDeadLimits(values, this.deadLimits) : values
+    if (name === KEPT) return withDeadLimits(values, this.deadLimits)
+    const declared = name && (overrides ?? this.#ownOf(name))[DECLARED]
+    return declared && isOfQueue(decodeDeclared(declared)) ? { ...values, isOfQueue: true } : values
   }
 
   get isPartitioned(): boolean {

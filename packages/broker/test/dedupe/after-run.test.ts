@@ -43,11 +43,11 @@ describe('##reuse', () => {
   })
 })
 
-describe('##after', () => {
+describe('a replacement of a running job', () => {
   test('delivers only the latest replacement, as soon as the run has ended', () => {
     for (const keys of KEYED) {
       const { broker, worker, run } = running(keys)
-      assert.equal(replace(broker, 'a', 'refused'), 'running')
+      assert.equal(replace(broker, 'a', 'first'), 'replaced')
       assert.equal(replace(broker, 'a', 'second', 0, AFTER), 'replaced')
       broker.pass(1_000)
       assert.equal(replace(broker, 'a', 'third'), 'replaced')
@@ -59,17 +59,17 @@ describe('##after', () => {
     }
   })
 
-  test('is not implied: a published replacement neither waits for a run nor ends its retries', () => {
+  test('waits for the run and ends its retries also if it is published as a header', () => {
     const { broker, worker, run } = running()
     add(broker, 'a', 'new', 0, { '##replace': 'token' })
     broker.pass(1_000)
-    assert.deepEqual(worker.takeRuns(), ['new#1'])
+    assert.deepEqual(worker.takeRuns(), [])
     worker.req(run)
     broker.pass(1_000)
-    assert.deepEqual(worker.takeRuns(), ['old#2'])
+    assert.deepEqual(worker.takeRuns(), ['new#1'])
   })
 
-  test('is not needed with an order, in which a replacement keeps its place', () => {
+  test('keeps its place if it is published under the key of the run', () => {
     const { broker, worker, run } = running({ order_by: 'key' }, { '##key': 'k' })
     add(broker, 'a', 'new', 0, { '##replace': 'token', '##key': 'k' })
     add(broker, 'b', 'later', 0, { '##key': 'k' })

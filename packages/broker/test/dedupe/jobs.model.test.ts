@@ -139,12 +139,8 @@ class Model {
     assert.equal(isDeferred(), wasDeferred && job.run !== undefined)
   }
 
-  #replace(job: Job, body: string, waits = false): void {
-    const result = replace(this.#broker, job.id, body, this.#delayMs(), waits ? AFTER : {})
-    if (this.#isRunning(job) && !waits) {
-      assert.equal(result, 'running')
-      return
-    }
+  #replace(job: Job, body: string, hasHeader = false): void {
+    const result = replace(this.#broker, job.id, body, this.#delayMs(), hasHeader ? AFTER : {})
     assert.equal(result, job.pending === undefined ? 'added' : 'replaced')
     this.#supersede(job, body)
     job.replacements.push({ body, atMs: job.storedMs })

@@ -7,6 +7,7 @@ import { promoteMessage } from '../../src/topic/promoting.ts'
 import { locateMessage } from '../../src/peek/locate.ts'
 import { readContent, resolvePublishId } from '../../src/peek/publish-id.ts'
 import type { ManualBroker } from '../support/manual-broker.ts'
+import type { MemoryBroker } from '../support/memory-broker.ts'
 
 export const TRACKED = { dedupe_by: 'id', dedupe_for: '10s', track_ids: true }
 export const REUSE = { '##reuse': 'true' }
@@ -22,6 +23,20 @@ export function add(
 ): boolean {
   const next = broker.topic('t').endSequence
   return broker.publish('t', body, delayMs, { '##id': id, ...headers }).end > next
+}
+
+/** Finishes all messages of a channel, also those that wait behind others, and returns their bodies. */
+export function consumeAll(broker: MemoryBroker, channel: string): string[] {
+  const consumer = broker.consume(channel)
+  const bodies: string[] = []
+  broker.pass(30_000)
+  while (consumer.deliveries.length > 0) {
+    bodies.push(...consumer.deliveries.map(({ body }) => body))
+    consumer.finishAll()
+    broker.pass(50)
+  }
+  consumer.leave()
+  return bodies
 }
 
 /** The body is also the token. */

@@ -3,37 +3,40 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { bodiesOf, drain } from '../support/manual-broker.ts'
+import { bodiesOf } from '../support/manual-broker.ts'
 import { type MemoryBroker, withSettings } from '../support/memory-broker.ts'
 import { seek } from '../support/seek.ts'
-import { add, AFTER, cancel, replace, TRACKED } from './jobs.ts'
+import { add, AFTER, cancel, consumeAll, replace, TRACKED } from './jobs.ts'
+
+const KEY = { '##key': 'k' }
 
 /** @returns the consumer that runs the message, and takes no other. */
-function runningInOne(): [MemoryBroker, ReturnType<MemoryBroker['consume']>] {
-  const broker = withSettings({ retain_for: '1h', ...TRACKED })
+function runningInOne(settings = {}): [MemoryBroker, ReturnType<MemoryBroker['consume']>] {
+  const broker = withSettings({ retain_for: '1h', ...TRACKED, ...settings })
   broker.channel('t', 'd')
   const consumer = broker.consume()
-  add(broker, 'a', 'old')
+  add(broker, 'a', 'old', 0, KEY)
   broker.run()
   consumer.setReady(0)
   return [broker, consumer]
 }
 
 function remaining(broker: MemoryBroker): string[][] {
-  return ['c', 'd'].map((name) => bodiesOf(drain(broker, 't', name)).toSorted())
+  return ['c', 'd'].map((name) => consumeAll(broker, name).toSorted())
 }
 
-for (const [header, added] of [
-  ['##cancel', []],
-  ['##replace', ['new']],
+// Only a replacement that its key holds back leaves the run its retries.
+for (const [header, added, settings] of [
+  ['##cancel', [], {}],
+  ['##replace', ['new'], { order_by: 'key' }],
 ] as const) {
   for (const [when, ms] of [
     ['before', 0],
     ['after', 10_000],
   ] as const) {
     test(`${header} leaves the retry of a failed run, also after a kill ${when} the checkpoints`, () => {
-      const [broker, consumer] = runningInOne()
-      add(broker, 'a', 'new', 0, { [header]: '1' })
+      const [broker, consumer] = runningInOne(settings)
+      add(broker, 'a', 'new', 0, { ...KEY, [header]: '1' })
       broker.run()
       consumer.leave()
       broker.pass(ms)
@@ -43,8 +46,8 @@ for (const [header, added] of [
   }
 
   test(`${header} leaves the retry of a run that fails in the same turn`, () => {
-    const [broker, consumer] = runningInOne()
-    add(broker, 'a', 'new', 0, { [header]: '1' })
+    const [broker, consumer] = runningInOne(settings)
+    add(broker, 'a', 'new', 0, { ...KEY, [header]: '1' })
     consumer.leave()
     broker.run()
     for (const one of [broker.afterKill(), broker])
@@ -52,8 +55,8 @@ for (const [header, added] of [
   })
 
   test(`a replay of the other channel leaves the retry that ${header} came too late for`, () => {
-    const [broker, consumer] = runningInOne()
-    add(broker, 'a', 'new', 0, { [header]: '1' })
+    const [broker, consumer] = runningInOne(settings)
+    add(broker, 'a', 'new', 0, { ...KEY, [header]: '1' })
     broker.run()
     consumer.leave()
     seek(broker, 'beginning', broker.channel('t', 'd'))
@@ -73,7 +76,7 @@ test('the run keeps its id, so its retry can be cancelled', async () => {
   }
 })
 
-test('a running replacement is retried, although it still waits for a run in the other channel', () => {
+test('a replacement waits for the run in each channel, and neither run is retried', () => {
   const [broker, first] = runningInOne()
   replace(broker, 'a', 'second', 0, AFTER)
   const second = broker.consume('d')
@@ -87,6 +90,6 @@ test('a running replacement is retried, although it still waits for a run in the
   broker.pass(50)
   for (const one of [broker.afterKill(), broker]) {
     one.pass(10_000)
-    assert.deepEqual(remaining(one), [['third'], ['second', 'third']])
+    assert.deepEqual(remaining(one), [['third'], ['third']])
   }
 })

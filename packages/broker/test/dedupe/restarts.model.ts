@@ -162,7 +162,7 @@ class Player {
     const id = this.#random.pick(IDS)
     const header = this.#random.pick(['##replace', '##cancel', undefined])
     const { intake } = this.broker.t
-    // A header alone may come too late for a run.
+    // A cancellation may come too late for a run.
     const answer =
       header === undefined || intake.tracked === undefined
         ? this.#replace(id)

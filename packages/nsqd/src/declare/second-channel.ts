@@ -1,18 +1,9 @@
 // Other job systems divide jobs among named queues, so people take a queue's `channel` for one.
 
-import { DECLARED, decodeDeclared, type Topic } from '@tsq/broker'
+import { DECLARED, decodeDeclared, isOfQueue, type Topic } from '@tsq/broker'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import { INITIAL } from './declared-record.ts'
-import type { Values } from './merge.ts'
-
-/** Every queue declares these defaults, and other declarations have little use for them. */
-const OF_QUEUE = ['max_reported_attempts', 'finish_on_shutdown']
-
-/** Whether a channel's declared values are those of a queue. */
-export function isOfQueue(declared: Values): boolean {
-  return OF_QUEUE.some((setting) => setting in declared)
-}
 
 /** The topic's other durable channels of queues, if a declaration is about to create this durable one. */
 export function queuesBesideNew(topic: Topic, channel: ChannelName): ChannelName[] {

@@ -4,11 +4,11 @@ import {
   DECLARED,
   decodeDeclared,
   encodeDeclared,
+  isOfQueue,
 } from '@tsq/broker'
 import { isEphemeralName } from '@tsq/protocol'
 
 import { WHOLE_QUEUE } from '../declare/implied.ts'
-import { isOfQueue } from '../declare/second-channel.ts'
 
 /**
  * Declares `rate_scope` for a queue that was stored without one. A rate that it has holds for each

@@ -88,10 +88,9 @@ async function run(seed: number, results: Set<string>): Promise<void> {
         isRemoved: cancels,
       }
       const number = versions.push(version) - 1
-      const waits = random.chance(0.3)
       const headers = JSON.stringify({
         '##id': id,
-        '##after': waits,
+        '##after': random.chance(0.3),
         [cancels ? '##cancel' : '##replace']: `${number}`,
       })
       const result = await send(
@@ -100,14 +99,11 @@ async function run(seed: number, results: Set<string>): Promise<void> {
         cancels,
       )
       results.add(result)
-      if (result !== 'running') {
-        if (last !== undefined && result !== 'added') last.mustArrive = false
-        // One that waits may have replaced a message on its way to a consumer.
-        if (last !== undefined && (last.isLate || (result === 'replaced' && !waits)))
-          last.isRemoved = true
-        version.mustArrive = !cancels
-        last = cancels ? undefined : version
-      }
+      if (last !== undefined && result !== 'added') last.mustArrive = false
+      // A message that was due may have been replaced on its way to a consumer.
+      if (last?.isLate === true) last.isRemoved = true
+      version.mustArrive = !cancels
+      last = cancels ? undefined : version
       await sleep(random.below(600))
     }
   }
@@ -136,11 +132,5 @@ async function run(seed: number, results: Set<string>): Promise<void> {
 test('only the last version of a job is delivered, through failovers and a resize', async () => {
   const results = new Set<string>()
   for (let i = 0; i < RUNS; i++) await run(SEED + i, results)
-  assert.deepEqual([...results].toSorted(), [
-    'added',
-    'cancelled',
-    'duplicate',
-    'replaced',
-    'running',
-  ])
+  assert.deepEqual([...results].toSorted(), ['added', 'cancelled', 'duplicate', 'replaced'])
 })

@@ -56,8 +56,8 @@ test('a job keeps its id while it runs, is dead and is returned', async (t) => {
   client.command('RDY 1')
   await until('it runs', async () => (await state()) === 'in_flight')
   assert.deepEqual(
-    [result, (await admin.replace('t', publishId, 'x')).result],
-    ['added', 'running'],
+    [result, (await admin.replace('t', publishId, 'x', { ifId: id })).result],
+    ['added', 'changed'],
   )
   assert.deepEqual((await admin.cancel('t', job)).late, ['c'])
   client.close()

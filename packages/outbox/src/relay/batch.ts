@@ -188,7 +188,7 @@ function isInvalidMessage(error: Error): boolean {
 
 function rawHeadersOf({ headers }: Row): PublishOptions['headers'] {
   if (headers === null) return undefined
-  // A row's writer cannot be told that the job is running, so its replacement always waits for that run.
+  // nsqd 0.9.0 lets a replacement wait for a run only with this header.
   const all = '##replace' in headers ? { ...headers, '##after': '"true"' } : headers
   return Object.fromEntries(Object.entries(all).map(([name, json]) => [name, new RawJson(json)]))
 }

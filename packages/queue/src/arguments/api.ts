@@ -162,7 +162,7 @@ export const JOB_API = {
     moveToWaitingChildren: 'add the next stage as a job with children: add(data, { children })',
     parentKey: 'read job.parent',
     log: 'tsq stores no log of a job; call job.updateProgress(value) for its latest step',
-    updateData: "add the job again, with its id and replace: 'after'",
+    updateData: 'add the job again, with its id and replace: true',
     moveToDelayed: 'call job.postpone(delay)',
     'discard moveToFailed reject': 'call job.deadLetter(reason), or throw to use an attempt',
     'retry nack': 'throw, or call job.postpone(delay) to wait without using an attempt',

@@ -29,7 +29,7 @@ export function warnOfWholeJob(data: unknown): void {
 export function warnOfRunningId(): void {
   warnOnce(
     'id',
-    "a job was not added, because the job with its id is running; to run it again afterwards, as from its own handler, add it with replace: 'after'",
+    'a job was not added, because the job with its id is running; to run it again afterwards, as from its own handler, add it with replace: true',
   )
 }
 

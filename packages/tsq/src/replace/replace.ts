@@ -34,7 +34,7 @@ export const replace = defineVerb({
     afterRun: boolean({
       flag: 'after-run',
       default: false,
-      doc: 'if the earlier message is in flight, deliver the new one when that delivery has ended',
+      doc: 'has no effect, because a replacement always waits for a delivery that is in flight',
     }),
     ...clusterOptions,
   },
@@ -45,7 +45,7 @@ export const replace = defineVerb({
   },
   examples: [`mail trial-17 '{"user":17}' --delay=30m`],
   notes: [
-    "The topic needs `track_ids`. Of the earlier message only a job's name, priority, attempts and retry delays are kept. The exit code is 1 if that is in flight, unless `--after-run` is given.",
+    "The topic needs `track_ids`. Of the earlier message only a job's name, priority, attempts and retry delays are kept. If that message is in flight, the new one is delivered when that delivery has ended.",
   ],
   run(call) {
     const { topic, id, message } = call.args

@@ -72,7 +72,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'Partitions with `order_by`',
-    what: "An add or a publish is a duplicate only if its id is taken under the same key. If you use one id with several keys, a job with `replace: 'after'` may run out of order. Once such a job is discarded, `find` may show the job that ran under the earlier key",
+    what: 'An add or a publish is a duplicate only if its id is taken under the same key. If you use one id with several keys, the replacement of a running job may run out of order. Once such a job is discarded, `find` may show the job that ran under the earlier key',
     appliesTo: ({ layout }) => layout === 'partitioned',
     avoid: (script) => {
       if (script.orderBy === undefined) return script

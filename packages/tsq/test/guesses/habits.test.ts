@@ -255,7 +255,7 @@ for (const [habit, handler, text] of [
     (_: Queue, job: object) => loosely(job)['to'],
     /no to; .*job\.data/,
   ],
-  ['adds its own id', (queue: Queue) => queue.add({ to: 'ann' }, { id: 'a' }), /replace: 'after'/],
+  ['adds its own id', (queue: Queue) => queue.add({ to: 'ann' }, { id: 'a' }), /replace: true/],
   [
     "throws BullMQ's error",
     () => Promise.reject(Object.assign(new Error('no'), { name: 'UnrecoverableError' })),

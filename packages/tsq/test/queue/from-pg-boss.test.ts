@@ -28,7 +28,7 @@ const POLICIES: Record<string, Translation> = {
   'stately and short': {
     send: async (queue, version) =>
       (await queue.find('k'))?.state === 'waiting' ||
-      queue.add(version, { id: 'k', replace: 'after' }),
+      queue.add(version, { id: 'k', replace: true }),
     runs: [1, 3, 4],
   },
 }

@@ -23,7 +23,7 @@ const RESULTS = {
   retry: 'waiting delayed running finished retried not_found',
   rerun: 'waiting delayed running added dead not_found',
   drop: 'waiting delayed running finished dropped not_found',
-  replace: 'replaced replaced running added added added',
+  replace: 'replaced replaced replaced added added added',
   update: 'updated updated running finished dead not_found',
 }
 const CALLS = Object.keys(RESULTS) as (keyof typeof RESULTS)[]

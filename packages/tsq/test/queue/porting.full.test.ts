@@ -47,7 +47,7 @@ test('a handler passes new data to its next attempt by replacing its job', async
     steps.push('invoice')
     if (left === 1) throw new Error('no invoice')
     const data = { done: ['mail'], left: left - 1 }
-    await queue.add(data, { id, replace: 'after', delay: '1m', attempts: 1 })
+    await queue.add(data, { id, replace: true, delay: '1m', attempts: 1 })
   })
   await queue.add({ done: [], left: 3 }, { id: 'order' })
   await broker.advance(180_000)

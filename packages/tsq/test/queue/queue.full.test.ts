@@ -150,14 +150,14 @@ test("an older instance that reconnects keeps a newer one's declaration", async 
   assert.deepEqual([(await settings())['max_attempts'], names], ['3', ['mail.new']])
 })
 
-test('a running job is neither replaced nor cancelled, and concurrency needs no other option', async (t) => {
+test('a running job is not stopped by a replacement or a cancellation, and concurrency needs no other option', async (t) => {
   const queue = (await setUp(t)).open()
   const { opened, open } = gate()
   let running = 0
   queue.work(() => (running++, opened), { concurrency: 10 })
   await queue.addBulk(Array.from({ length: 11 }, (_, i) => ({ data: i, id: `${i}` })))
   await until('ten jobs run', () => running === 10)
-  assert.equal((await queue.add(0, { id: '0', replace: true })).status, 'running')
+  assert.equal((await queue.add(0, { id: '0', replace: true })).status, 'replaced')
   assert.deepEqual([await queue.cancel('0'), await queue.cancel('10')], ['running', 'cancelled'])
   open()
 })

@@ -44,7 +44,7 @@ test('the dead job of an earlier use of an id does not hide the latest one', asy
   }
 })
 
-test("with replace: 'after', the last change runs after the running job", async (t) => {
+test('with replace, the last change runs after the running job', async (t) => {
   const { broker, queue, reaches, idsOf } = await setUp(t)
   const events: string[] = []
   let release!: () => void
@@ -56,7 +56,7 @@ test("with replace: 'after', the last change runs after the running job", async 
   }
   queue.work(index, { concurrency: 5 })
   const change = async (data: number) =>
-    (await queue.add(data, { id: 'doc', replace: 'after' })).status
+    (await queue.add(data, { id: 'doc', replace: true })).status
   assert.equal(await change(1), 'added')
   await reaches('doc', 'running')
   assert.deepEqual([await change(2), await change(3)], ['replaced', 'replaced'])

@@ -90,9 +90,6 @@ class Outgoing:
     def result(self, status: AddStatus) -> Added:
         if status == "duplicate" and self.token is None:
             status = "added"  # Only an earlier request of this call can have had a random id.
-        elif status == "running":
-            advice = 'with replace="after", the new job runs after it'
-            warn_once(f"replace=True has added nothing, since the job with its id runs; {advice}")
         return new_added(self.id, status)
 
 

@@ -171,9 +171,6 @@ class Backend(BaseTaskBackend):
         result = new_result(task, "", args, kwargs, self.alias)
         check_arguments(task, result.args, result.kwargs)
         options = options_of(task) | placement_of(task)
-        if options.get("replace") == 1:  # True, and what `Queue.add` takes for it.
-            # A result cannot tell the caller that nothing was added because its id is running.
-            options["replace"] = "after"
         if (due := task.run_after) is not None:
             options["delay"] = due if timezone.is_aware(due) else due.astimezone()
         if options.get("children") is not None:

@@ -7,6 +7,7 @@ import { isSkipped } from '../../channel/filter/lookup.ts'
 import { isWaiting } from '../../channel/operations/dropping.ts'
 import { type CallKey, callKeyOf } from '../../dedupe/call-keys.ts'
 import type { RecordKind } from '../../dedupe/directives.ts'
+import { keepsIds } from '../../dedupe/id-keepers.ts'
 import { isForAnother, singleChannelMarkerOf } from '../../log/single-channel.ts'
 import { NotDurable } from '../../part/durability.ts'
 import { recordUnreleased } from '../../part/unreleased-records.ts'
@@ -73,7 +74,7 @@ export async function cancelIn(
   const namesOf = (logs: readonly ChannelLog[]): ChannelName[] =>
     logs.filter((log) => !excluded.includes(log)).map(({ name }) => name)
   if (!isDryRun && (!isReleased || cancelled.length > 0)) {
-    const isGone = late.every((one) => one.isEphemeral || !one.admin.isPending(sequence))
+    const isGone = freesId(owner, sequence, cancelled, late)
     const isForCaller = call?.channel === undefined || namesOf(cancelled).includes(call.channel)
     const key = isForCaller ? callKeyOf(call?.token) : undefined
     if (isGone) await removeEverywhere(owner, sequence, cancelled, key)
@@ -87,6 +88,18 @@ export async function cancelIn(
   // waiting in its topic.
   if (isReleased && excluded.length > 0 && excluded.length === channels.length) return undefined
   return { cancelled: namesOf(cancelled), late: namesOf(late) }
+}
+
+/** Removing only a copy, such as an archiver's, leaves the id of a job that has run taken. */
+function freesId(
+  owner: PartCore,
+  sequence: number,
+  cancelled: readonly ChannelLog[],
+  late: readonly ChannelLog[],
+): boolean {
+  const isCopy = (one: ChannelLog): boolean => !one.isEphemeral && !keepsIds(owner, one)
+  if (cancelled.length > 0 && cancelled.every(isCopy)) return false
+  return late.every((one) => one.isEphemeral || isCopy(one) || !one.admin.isPending(sequence))
 }
 
 /**

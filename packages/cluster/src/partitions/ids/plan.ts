@@ -20,7 +20,7 @@ export interface Plan {
 
 /**
  * @param keyShard the shard of the message's key.
- * @param wantsResult whether a replacement of a running message is left out instead of added.
+ * @param wantsResult whether an update of a running message is left out instead of added.
  */
 export function planFor(
   intent: Intent,

@@ -51,7 +51,7 @@ type Directive = '##once' | '##replace'
 type ReplaceHost = Pick<JobHost, 'broker' | 'options' | 'flow'>
 
 export interface Replaced {
-  readonly result: 'added' | 'replaced' | 'duplicate' | 'running' | 'changed'
+  readonly result: 'added' | 'replaced' | 'duplicate' | 'changed'
   /** The id of the new message. */
   readonly id?: string | undefined
 }
@@ -107,8 +107,7 @@ function newMessageOf(host: JobHost, topic: Topic, call: AddCall | ReplaceCall):
 }
 
 export function replacedAnswer({ result, id }: Replaced): JobAnswer {
-  if (result === 'running' || result === 'changed')
-    return { outcome: 'unchanged', scope: 'cluster', result }
+  if (result === 'changed') return { outcome: 'unchanged', scope: 'cluster', result }
   return done(result === 'added' ? result : 'replaced', { message_id: id })
 }
 
@@ -128,8 +127,15 @@ export async function replaceMessage(
     const outcome = stored.result()
     if (adopted.length > 0 && (outcome === 'replaced' || outcome === 'duplicate'))
       await confirmed(host.broker.clock, topic, confirmRemovals(adopted))
+    // The run is in an adopted log, or its partition's leader is of a release that does not wait.
+    if (outcome === 'running' && replacement.if_id === undefined)
+      throw new CallError(
+        503,
+        'NOT_REPLICATED',
+        'the replacement cannot wait for this run; retry after it',
+      )
     // A partition's leader on another node does not tell these two apart.
-    const result = replacement.if_id !== undefined && outcome === 'running' ? 'changed' : outcome
+    const result = outcome === 'running' ? 'changed' : outcome
     const isStored = result === 'added' || result === 'replaced'
     return { result, id: isStored ? publisher.receiptOf(stored.from)?.id : undefined }
   } catch (error) {

@@ -256,11 +256,7 @@ describe('one id under several keys, with track_ids', () => {
     await publish([earlier])
     client.work()
     await timeline.pass(2_000)
-    assert.equal((await timeline.wait(client.replace(via, later))).result, 'running')
-    assert.equal(
-      (await timeline.wait(client.replace(via, later, '&after_run=true'))).result,
-      'replaced',
-    )
+    assert.equal((await timeline.wait(client.replace(via, later))).result, 'replaced')
     await publish([{ ...later, name: 'last' }, { '##replace': 'last' }])
     await timeline.pass(2_000)
     assert.deepEqual(client.delivered, [earlier])

@@ -145,7 +145,6 @@ async function checkUnchanged(client: Client): Promise<void> {
     for (const id of ['nobody', 'ffffffffffffffff'])
       await client.expect(op, { id }, 'absent not_found')
   }
-  await client.expect('replace', { id: 'running', body: 'x' }, 'unchanged running')
 }
 
 async function checkViews(client: Client): Promise<void> {
@@ -220,7 +219,7 @@ async function checkRefusals(client: Client): Promise<void> {
 }
 
 async function checkReplacedRun(client: Client): Promise<void> {
-  await client.expect('replace', { id: 'running', body: '2', after_run: true }, 'done replaced')
+  await client.expect('replace', { id: 'running', body: '2' }, 'done replaced')
   const { job } = await client.answer('find', { id: 'running', max_bytes: 99 })
   assert.deepEqual(
     [job!.body, job!.running?.state, job!.running?.body],

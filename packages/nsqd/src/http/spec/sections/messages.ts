@@ -314,7 +314,8 @@ export const MESSAGES = {
   },
   'POST /message/replace': {
     summary: 'Replace the pending message that has a given publish id',
-    notes: 'The topic must have `track_ids`. Nothing of the earlier message is kept.',
+    notes:
+      'The topic must have `track_ids`. Nothing of the earlier message is kept. If that is in flight, this one is delivered when that delivery has ended.',
     permission: 'publish',
     required: { topic, publish_id: publishId },
     optional: {
@@ -327,7 +328,7 @@ export const MESSAGES = {
         '16 hexadecimal digits',
       ),
       after_run: flag(
-        'If the earlier message is in flight, store this one anyway, and deliver it when that delivery has ended.',
+        'With `if_id`: replace that message even if it is in flight. Any other replacement does so anyway.',
       ),
       defer,
       key: anyText('The key by which `order_by` and `fair_by` group messages.'),

@@ -145,6 +145,11 @@ export class JobClient {
     connection.send(`SUB ${TOPIC} ${CHANNEL}\nRDY 500\n`)
   }
 
+  /** The jobs that the worker has not finished. They are the latest deliveries. */
+  get running(): Job[] {
+    return this.delivered.slice(this.delivered.length - this.#finishers.length)
+  }
+
   finishRunning(): void {
     for (const finish of this.#finishers.splice(0)) finish()
   }

@@ -85,6 +85,26 @@ function withAddsUnderOneKey(script: readonly Step[], hasWorker: boolean): Step[
   })
 }
 
+/**
+ * A replacement that waits for a run stays in that run's partition, where another key would not keep
+ * its order. So the replacement of a running job gets that job's key.
+ */
+function withKeysOfRuns(step: Step, running: readonly Job[]): Step {
+  const rekeyed = (job: Job): Job => {
+    const run = running.find(({ id }) => id === job.id)
+    return run === undefined ? job : { ...job, key: run.key }
+  }
+  if (step.kind !== 'publish')
+    return step.kind === 'replace' || step.kind === 'update'
+      ? { ...step, job: rekeyed(step.job) }
+      : step
+  const publishes = step.publishes.map((publish): Publish => {
+    const [job, headers] = publish
+    return headers?.['##replace'] ? [rekeyed(job), headers] : publish
+  })
+  return { ...step, publishes }
+}
+
 async function untilAnswered(
   { cluster }: JobClient,
   call: (node: SimulatedNode) => Promise<Response>,
@@ -144,7 +164,7 @@ async function run(
   if (!worksAtEnd) client.work()
   for (const step of script) {
     await timeline.pass(700)
-    lines.push(await answerOf(client, step, disturb))
+    lines.push(await answerOf(client, withKeysOfRuns(step, client.running), disturb))
   }
   await timeline.pass(Math.max(calmMs - timeline.now, 1_000))
   if (worksAtEnd) client.work()
