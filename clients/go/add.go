@@ -79,6 +79,7 @@ func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added,
 			return orTakenIDs(q.addOne(ctx, job), "job", job)
 		})
 	}
+	q.noteDirectAdds(job)
 	q.warnIfOwnID(ctx, job)
 	return job.result(), err
 }
@@ -104,6 +105,7 @@ func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, erro
 		}
 		return orTakenIDs(err, "job", all...)
 	})
+	q.noteDirectAdds(all...)
 	q.warnIfOwnID(ctx, all...)
 	return resultsOf(all), err
 }

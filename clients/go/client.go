@@ -78,6 +78,8 @@ type Client struct {
 	callTimeout    time.Duration
 	requestTimeout time.Duration
 	interval       time.Duration // between renewals; also the longest wait and pause
+
+	maxMessageBytes atomic.Int64 // see checkRowSizes; 0 until nsqd has been asked
 }
 
 // NewClient checks the configuration. The client connects at its first call.

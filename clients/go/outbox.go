@@ -133,6 +133,9 @@ func (c *Client) insertEvents(ctx context.Context, tx Tx, topic string, events [
 			err = errors.New("tsq: " + causeOfCode["MSG_EMPTY"])
 		}
 	}
+	if err == nil {
+		err = c.checkRowSizes(ctx, events)
+	}
 	for rest := events; len(rest) > 0 && err == nil; {
 		count := batchLength(rest)
 		var rows []string
@@ -174,6 +177,9 @@ func (q *Queue[T]) insert(ctx context.Context, tx Tx, jobs []*outgoing) error {
 	if err != nil {
 		return err
 	}
+	if err := q.client.checkRowSizes(ctx, jobs); err != nil {
+		return err
+	}
 	if err := q.checkKeysInTx(ctx, jobs); err != nil {
 		return err
 	}
@@ -188,7 +194,7 @@ func (q *Queue[T]) insert(ctx context.Context, tx Tx, jobs []*outgoing) error {
 	}
 	for _, job := range jobs {
 		job.status = StatusOutbox
-		q.outboxIDs.add(job.id)
+		q.outboxIDs.add(job.id, maxOutboxIDs)
 	}
 	return nil
 }

@@ -33,7 +33,9 @@ type QueueOptions struct {
 	Schedules map[string]Schedule
 	// Version is the application's version. A program changes nothing that a higher one has declared.
 	Version int
-	// OutboxTable is the table that [Queue.AddTx] writes to; "tsq_outbox" by default.
+	// OutboxTable is the table that [Queue.AddTx] writes to; "tsq_outbox" by default. Give it in every
+	// process of a queue that uses the outbox, so that [ResultOf] and [Queue.Watch] never answer for an
+	// earlier job with the same id. They then refuse a job that this queue has not added itself.
 	OutboxTable string
 }
 
@@ -67,7 +69,8 @@ type Queue[T any] struct {
 	isReplicated atomic.Bool  // whether a declaration has ever shown that
 	finishRules  finishRules
 	keys         keyUse
-	outboxIDs    recentIDs
+	outboxIDs    recentIDs  // of the jobs that it has added in a transaction
+	directIDs    *recentIDs // of those that it has added without one; nil unless it names an outbox
 	states       map[*node]*queueState
 }
 
@@ -90,6 +93,9 @@ func NewQueue[T any](client *Client, name string, options *QueueOptions) *Queue[
 		outboxTable: cmp.Or(given.OutboxTable, "tsq_outbox"),
 		wanted:      declaration{Version: given.Version},
 		states:      map[*node]*queueState{},
+	}
+	if given.OutboxTable != "" {
+		q.directIDs = &recentIDs{}
 	}
 	if client.check(context.Background()) != nil {
 		return q // each call reports that

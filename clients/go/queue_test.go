@@ -179,6 +179,26 @@ func TestAJobFromATransactionNeedsTheCallsThatCoverTheOutbox(t *testing.T) {
 	equal(t, errors.Is(s.queue.WatchTx(background, tx, id, visit), tsq.ErrNotFound), true)
 }
 
+func TestAQueueThatNamesItsOutboxWaitsWithoutItOnlyForItsOwnJobs(t *testing.T) {
+	options := &tsq.QueueOptions{KeepResults: true, OutboxTable: "tsq.outbox"}
+	s := newStage(t, options)
+	must(s.queue.Add(background, 1, &tsq.AddOptions{ID: "a"}))
+	other, stop := tsq.NewQueue[int](s.client, "q", options), func(*tsq.FoundJob[int]) bool { return false }
+	_, err := tsq.ResultOf[int](background, other, "a")
+	says(t, err, "call ResultOfTx")
+	says(t, other.Watch(background, "a", stop), "call WatchTx")
+	equal(t, s.queue.Watch(background, "a", stop), nil)
+}
+
+func TestAnOversizedRowIsRefusedBeforeItIsWritten(t *testing.T) {
+	s, tx, large := newStage(t, nil), &pgxTx{}, strings.Repeat("x", 1<<20)
+	_, err := tsq.NewQueue[string](s.client, "q", nil).AddTx(background, tsq.Pgx(tx), large, nil)
+	says(t, err, tsq.CodeMessageTooBig)
+	_, err = tsq.NewTopic[string](s.client, "t").PublishTx(background, tsq.Pgx(tx), large, nil)
+	says(t, err, tsq.CodeMessageTooBig)
+	equal(t, len(tx.statements), 0)
+}
+
 func TestFindTxPrefersTheRowThatDecides(t *testing.T) {
 	s := newStage(t, nil)
 	must(s.queue.Add(background, 9, &tsq.AddOptions{ID: "a"}))

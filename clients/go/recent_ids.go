@@ -5,7 +5,10 @@ import (
 	"sync"
 )
 
-const maxRecentIDs = 1000
+const (
+	maxOutboxIDs = 1000
+	maxDirectIDs = 10_000
+)
 
 // recentIDs remembers the latest ids that it was given. Its zero value is empty.
 type recentIDs struct {
@@ -13,10 +16,10 @@ type recentIDs struct {
 	ids   []string
 }
 
-func (r *recentIDs) add(id string) {
+func (r *recentIDs) add(id string, limit int) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	r.ids = append(r.ids[max(len(r.ids)+1-maxRecentIDs, 0):], id)
+	r.ids = append(r.ids[max(len(r.ids)+1-limit, 0):], id)
 }
 
 func (r *recentIDs) has(id string) bool {

@@ -1,6 +1,7 @@
 """Adding in a transaction, with real drivers and a real relay."""
 
 import asyncio
+from functools import partial
 
 import asyncpg
 import psycopg
@@ -10,7 +11,7 @@ from psycopg.conninfo import conninfo_to_dict
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from support import reaches, until, working
 
-from tsq import AsyncQueue, NewJob, Queue
+from tsq import AsyncQueue, Client, NewJob, Queue, RefusedError
 
 DATA = {"text": "%s :rows $1 ' \0 ü"}
 
@@ -99,13 +100,33 @@ def test_a_missing_table_names_the_option(postgres, topic, url, caplog):
     assert caplog.text.count("option outbox_table") == 1
 
 
-def test_a_transaction_does_not_need_nsqd(listener_url, caplog):
-    class Cursor(list):
-        def execute(self, text, values):
-            self.append(text)
+class Cursor(list):
+    def execute(self, text, values):
+        self.append(text)
 
+
+def test_a_row_is_refused_if_it_exceeds_the_limit_of_nsqd(topic, url):
+    cursor, large = Cursor(), "x" * 2**20
+    for write in Queue(topic, url).add, partial(Client(url).publish, topic):
+        with pytest.raises(RefusedError, match=r"MSG_TOO_BIG.*is 1048576 in nsqd"):
+            write(large, transaction=cursor)
+        write(large[:-1000], transaction=cursor)
+    assert len(cursor) == 2
+
+
+def test_a_queue_that_names_its_outbox_waits_without_it_only_for_its_own_jobs(topic, url):
+    own, other = (Queue(topic, url, keep_results=True, outbox_table="tsq.outbox") for _ in "ab")
+    with working(own, lambda job: job.data):
+        assert own.result(own.add("July", id="export").id) == "July"
+    for wait in other.result, other.watch:
+        with pytest.raises(ValueError, match="another process may have job 'export' in the outbox"):
+            wait("export")
+
+
+def test_a_transaction_does_not_need_nsqd(listener_url, caplog):
     queue, cursor = Queue("mail", listener_url, lease=1), Cursor()
     assert (queue.add(1, transaction=cursor).status, len(cursor)) == ("outbox", 1)
-    queue.add("x" * 2**20, transaction=cursor)
-    assert caplog.text.count("--max-msg-size") == 1
+    with pytest.raises(RefusedError, match=r"MSG_TOO_BIG.*--max-msg-size"):
+        queue.add("x" * 2**20, transaction=cursor)
+    assert len(cursor) == 1
     until(lambda: "cannot declare the queue yet" in caplog.text)

@@ -53,7 +53,7 @@ queue: Any = (tsq.AsyncQueue if is_async else tsq.Queue)(
     keep_results=config.get("keepResults"),
     settings=config.get("settings"),
     schedules=schedules if "schedules" in config else None,
-    outbox_table=config.get("outboxTable", "tsq_outbox"),
+    outbox_table=config.get("outboxTable"),
     **({"attempts": config["attempts"]} if "attempts" in config else {}),
     **connection,
 )

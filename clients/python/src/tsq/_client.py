@@ -18,6 +18,7 @@ from ._calls.outbox import DEFAULT_TABLE, Outbox, check_topic_name
 from ._calls.outgoing import Outgoing, outgoing_event
 from ._calls.publish_order import PublishOrder
 from ._calls.publishing import Event, Publisher
+from ._calls.sizes import SizeLimit
 from ._calls.taken_ids import exceptions_in, results_of
 from ._calls.topic import ClientChannel, DeclaredTopic
 from ._consumer import Consumer, Consumption, EventHandler
@@ -70,6 +71,7 @@ class _BaseClient:
         self._publisher = Publisher(self._transport, self._declared)
         self._order = PublishOrder(self._publisher)
         self._outbox_table = outbox_table
+        self._size_limit = SizeLimit(self._transport)
         self._tracing = tracing
         self._encoder = encoder
 
@@ -88,6 +90,7 @@ class _BaseClient:
                     return results_of("message", checked, outcomes)
             elif transaction is not None:
                 check_topic_name(topic)
+                await self._size_limit.check(waiter, checked)
                 await Outbox(topic, self._outbox_table).publish(waiter, transaction, checked)
             else:
                 return await self._send(waiter, topic, [Event(one) for one in checked])

@@ -12,14 +12,15 @@ from ._models import JobState, Json, parse_body
 ListedState = Literal["pending", "waiting", "delayed", "running", "dead", "finished"]
 
 _CHANGES = frozenset(
-    ["promoted", "updated", "retried", "added", "dropped", "cancelled", "stopping"]
+    ["promoted", "updated", "retried", "added", "dropped", "cancelled", "stopping", "on_commit"]
 )
 
 
 class Outcome(str):
     """What a call has done, such as `"promoted"`, or else the state of the job that it has left.
 
-    It is a string that is true only if the call has made its change.
+    It is a string that is true only if the call has made its change, or, as `"on_commit"` in
+    Django, will make it after the commit.
     """
 
     __slots__ = ()

@@ -28,6 +28,8 @@ class _Methods:
     _encoder: Encoder | None
     _outbox_ids: deque[str]
     """The ids of the latest jobs that this queue has added in a transaction."""
+    _direct_ids: deque[str] | None
+    """Those of the latest that it has added without one. None unless it names an outbox."""
 
     if TYPE_CHECKING:
 
@@ -46,9 +48,11 @@ class _Methods:
 
     def _follow(self, id: str, kind: str, transaction: object) -> Updates:
         # Until the relay has taken the job, nsqd would answer for an earlier one with its id.
+        advice = "pass a connection as transaction=, so that the wait reads the outbox too"
         if transaction is None and id in self._outbox_ids:
-            advice = "pass a connection as transaction=, so that the wait reads the outbox too"
             raise ValueError(f"job {id!r} was added in a transaction; {advice}")
+        if transaction is None and self._direct_ids is not None and id not in self._direct_ids:
+            raise ValueError(f"another process may have job {id!r} in the outbox; {advice}")
         return self._jobs.follow(id, kind, transaction)
 
     async def _update(self, waiter: Waiter, id: str, data: object, options: Json) -> Outcome:
@@ -79,8 +83,9 @@ class JobMethods[Data](_Methods):
 
         Args:
             timeout: How long to wait; without a limit by default. The job goes on afterwards.
-            transaction: Needed for a job that was added in a transaction: a connection, as `add`
-                takes it, whose own transaction has committed.
+            transaction: A connection, as `add` takes it, whose own transaction has committed. It
+                is needed for a job that was added in a transaction, and on a queue with
+                `outbox_table` for every job that this queue has not added itself.
 
         Raises:
             ResultError: The job has no result, or none in time. Its `reason` says why.

@@ -39,7 +39,7 @@ JobState = Literal[
     "lost",
 ]
 PENDING = ("waiting", "delayed", "running")
-AddStatus = Literal["added", "duplicate", "replaced", "running", "outbox"]
+AddStatus = Literal["added", "duplicate", "replaced", "running", "outbox", "on_commit"]
 Setting = Retry | datetime | dict[str, int] | None
 Settings = Mapping[str, Setting]
 Json = dict[str, Any]

@@ -57,6 +57,7 @@ _init_job = inspect.unwrap(NewJob.__init__)
 """`add` knows its arguments, and saves the cost of explaining a wrong call."""
 
 _MAX_OUTBOX_IDS = 1_000
+_MAX_DIRECT_IDS = 10_000
 
 
 @watch_assignments
@@ -81,7 +82,7 @@ class _BaseQueue:
         schedules: Mapping[str, Schedule] | None = None,
         version: int = 0,
         encoder: Encoder | None = None,
-        outbox_table: str = DEFAULT_TABLE,
+        outbox_table: str | None = None,
         tracing: Tracing | None = None,
     ) -> None:
         """Create a queue. Its first call declares it to nsqd, and it need not be closed.
@@ -103,7 +104,9 @@ class _BaseQueue:
             schedules: Recurring jobs, by name. Those that were declared earlier and are missing
                 here are deleted.
             version: A program changes nothing that one with a higher version has declared.
-            outbox_table: The table of `tsq outbox create`, for jobs in a transaction.
+            outbox_table: The table of `tsq outbox create`, for jobs in a transaction;
+                `tsq_outbox` by default. Give it in every process of a queue that uses the outbox,
+                so that `result` and `watch` never answer for an earlier job with the same id.
         """
         check_name(name, "name", "mail")
         check_name(channel, "channel", "workers")
@@ -145,8 +148,10 @@ class _BaseQueue:
         self._channel = QueueChannel(
             self._transport, name, channel, format_settings(declared), definitions, version
         )
-        self._real_jobs = Jobs(self._channel, Outbox(name, outbox_table))
+        table = DEFAULT_TABLE if outbox_table is None else outbox_table
+        self._real_jobs = Jobs(self._channel, Outbox(name, table))
         self._outbox_ids = deque[str](maxlen=_MAX_OUTBOX_IDS)
+        self._direct_ids = None if outbox_table is None else deque[str](maxlen=_MAX_DIRECT_IDS)
         self._given_schedules = schedules if isinstance(schedules, dict) else {}
         # Django's checks make queues only to test their options, and its worker declares them.
         if not str(caller().f_globals.get("__name__")).startswith("tsq.django"):
@@ -183,17 +188,24 @@ class _BaseQueue:
                 raise TypeError(f"each of jobs must be a tsq.NewJob, not {describe(job)}; {advice}")
             checked.append(self._outgoing(job))
         with send_span(self._tracing, self.name, [one.headers for one in checked]):
-            results = await self._jobs.add(waiter, checked, transaction)
+            results = await self._store_jobs(waiter, checked, transaction)
         if transaction is not None:
             self._outbox_ids.extend(result.id for result in results)
+        elif self._direct_ids is not None:
+            self._direct_ids.extend(result.id for result in results if not result.duplicate)
         if running_job.get() is not None:
             for one, result in zip(checked, results, strict=True):
                 # The relay would meet the same duplicate, and could not tell anyone.
                 is_dropped = result.duplicate or (result.status == "outbox" and not one.replace)
                 if is_dropped and self._is_running_here(one.id):
-                    advice = 'to run it again, write replace=True, or raise Postpone(seconds)'
+                    advice = "to run it again, write replace=True, or raise Postpone(seconds)"
                     warn_once(f"a job that adds its own id makes only a duplicate; {advice}")
         return results
+
+    async def _store_jobs(
+        self, waiter: Waiter, jobs: list[Outgoing], transaction: object
+    ) -> list[Added]:
+        return await self._jobs.add(waiter, jobs, transaction)
 
     def _outgoing(self, job: NewJob) -> Outgoing:
         check_fields(job)

@@ -11,7 +11,7 @@ from ._calls.jobs import Jobs
 from ._calls.queue_channel import QueueChannel
 from ._calls.schedules import FoundSchedule, SchedulePage, schedule_id_of
 from ._http.waiting import AsyncWaiter, Waiter, run_blocking
-from ._models import Encoder, Schedule
+from ._models import Encoder, Json, Schedule
 from ._runtime import warn_once
 
 _Stored = Literal["added", "replaced", "unchanged"]
@@ -39,6 +39,9 @@ class _Methods:
         definition = format_schedule(id, schedule, self._encoder, self._runs_once, example)
         if schedule.key is not None:
             await self._jobs.check_key_in_transaction(waiter)
+        return await self._store_schedule(waiter, id, definition)
+
+    async def _store_schedule(self, waiter: Waiter, id: str, definition: Json) -> _Stored:
         return cast(_Stored, (await schedules.store(self._jobs, waiter, id, definition))["result"])
 
     async def _unschedule(self, waiter: Waiter, id: object) -> bool:

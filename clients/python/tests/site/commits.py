@@ -57,6 +57,8 @@ def when_on():
         job_options(echo, key="ann").enqueue("likewise")
     works_in_tests()
     cancels_with_the_transaction("on_commit")
+    changes_with_the_transaction("on_commit")
+    retries_with_the_transaction()
     survives_a_failing_callback()
     assert log.getvalue() == ""
     reports_each_failure()
@@ -112,6 +114,57 @@ def cancels_with_the_transaction(held):
     assert not add.called and queue.cancel("a") is False
 
 
+def changes_with_the_transaction(added):
+    queue = backend.queue()
+    queue.add("old", id="later", delay=3600)
+    daily = tsq.Schedule({}, cron="0 9 * * *")
+    queue.schedule("former", daily)
+
+    def change():
+        assert queue.add("new", id="added").status == added
+        assert queue.update("added", data="updated") == "on_commit"
+        queue.add_bulk([tsq.NewJob(1, id="first"), tsq.NewJob(2, id="second")])
+        assert queue.cancel("second")
+        assert queue.retry("later") == "delayed" and queue.drop("unknown") == "not_found"
+        assert queue.promote("later") == queue.schedule("next", daily) == "on_commit"
+        assert queue.unschedule("former") and not queue.unschedule("unknown")
+        queue.pause()
+        with pytest.raises(ValueError, match="attempts"):
+            queue.update("later", attempts=-1)
+
+    def state():
+        jobs = [queue.find(id) for id in ("later", "added", "first", "second")]
+        schedules = [one.id for one in queue.list_schedules().schedules]
+        return [job and (job.state, job.data) for job in jobs], schedules, queue.is_paused()
+
+    before = state()
+    with rolled_back():
+        change()
+    assert state() == before
+    with atomic():
+        change()
+        assert state() == before
+    jobs = [("waiting", "old"), ("waiting", "updated"), ("waiting", 1), None]
+    assert state() == (jobs, ["next"], True)
+    queue.resume()
+
+
+def retries_with_the_transaction():
+    def reject(_):
+        raise tsq.Reject("no")
+
+    with FakeServer() as server:
+        queue = backend.queue()
+        queue.add_bulk([tsq.NewJob(id, id=id) for id in ("retried", "dropped")])
+        with suppress(tsq.Reject):
+            server.run(queue.name, reject)
+        for block, states in (rolled_back, ["dead", "dead"]), (atomic, ["waiting", None]):
+            with block():
+                assert queue.retry("retried") and queue.drop("dropped")
+            found = [queue.find(id) for id in ("retried", "dropped")]
+            assert [job and job.state for job in found] == states
+
+
 def reports_a_late_cancellation():
     result = echo.enqueue("gone before the commit")
     with atomic():
@@ -144,6 +197,7 @@ def when_the_outbox_is_faked():
             assert is_sent(enqueue("at once"))
         assert is_sent(kept) and not is_sent(dropped)
     cancels_with_the_transaction("outbox")
+    changes_with_the_transaction("outbox")
     assert log.getvalue() == ""
 
 

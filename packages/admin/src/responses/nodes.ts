@@ -55,6 +55,7 @@ export const INFO = object(
     ),
     draining: boolean('True if the node is draining. Otherwise absent.'),
     lone,
+    max_msg_size: integer('With `limits`: the size of the largest message, in bytes.'),
   },
 )
 

@@ -93,7 +93,7 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
     {
       method: 'GET',
       path: '/info',
-      handle: (): ResponseBody<'Info'> => ({
+      handle: (request): ResponseBody<'Info'> => ({
         version: NSQ_VERSION,
         broadcast_address: options.broadcastAddress,
         hostname: os.hostname(),
@@ -111,6 +111,7 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
         ...(nsqd.isDraining && { draining: true }),
         ...(nsqd.gossip === undefined ? {} : { gossip_address: nsqd.gossip.address }),
         ...(isLone(nsqd) && { lone: true }),
+        ...(paramsOf('GET /info').limits(request) && { max_msg_size: options.maxMsgSize }),
       }),
     },
     statsRoute(nsqd, (request) => !options.httpAuth || grantOf(request)?.mayOperate === true),

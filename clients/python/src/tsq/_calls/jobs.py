@@ -21,6 +21,7 @@ from .outbox import Outbox
 from .outgoing import Outgoing, settings_for
 from .queue_channel import Needs, QueueChannel
 from .shared_adds import MAX_JOB_BYTES, SharedAdds
+from .sizes import SizeLimit
 from .taken_ids import Outcome, Status, exceptions_in, outcomes_of, results_of
 
 BATCH_JOBS = 1_000
@@ -34,6 +35,7 @@ class Jobs:
         self._channel = channel
         self._transport = channel.transport
         self.outbox = outbox
+        self._size_limit = SizeLimit(channel.transport)
         self._target = {"topic": channel.topic, "declared": "true", "existing": channel.name}
         self._has_checked_key = False
         self._shared_adds = SharedAdds(partial(_send_batch, self._target))
@@ -54,6 +56,7 @@ class Jobs:
             if has_key:
                 await self.check_key_in_transaction(waiter)
             rows = [as_row(job, self._channel.known_settings) for job in jobs]
+            await self._size_limit.check(waiter, rows)
             needs = settings_for(name for job in members for name in job.headers)
             self._channel.declare_soon(needs)
             await self.outbox.write(waiter, transaction, rows)

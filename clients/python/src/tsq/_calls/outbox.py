@@ -20,7 +20,6 @@ from .outgoing import Outgoing
 DEFAULT_TABLE = "tsq_outbox"
 _TABLE = re.compile(r"([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,55}")
 _MAX_ID_BYTES = 256
-_DEFAULT_MAX_BODY_BYTES = 2**20
 _STATEMENT_CHARACTERS = 4 * 2**20
 _OTHER_DRIVERS = {"aiosqlite", "MySQLdb", "pymysql", "redis", "sqlite3"}
 _CANCELLATION = "a cancellation, on a topic without track_ids"
@@ -109,9 +108,6 @@ class Outbox:
 
     def _row(self, job: Outgoing) -> Json:
         _check_texts(job.id, job.key, *job.headers, *job.headers.values())
-        if (size := len(job.body)) > _DEFAULT_MAX_BODY_BYTES:
-            risk = "unless --max-msg-size is raised, the relay moves it to the failed rows"
-            log.warning("%s: job %r has %d bytes; %s", self._topic, job.id, size, risk)
         row = {"topic": self._topic, "key": job.key, "id": job.id}
         with suppress(UnicodeDecodeError):
             if b"\0" not in job.body:  # PostgreSQL's text cannot hold that.

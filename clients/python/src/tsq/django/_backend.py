@@ -15,9 +15,7 @@ from django.utils import timezone
 
 from .._arguments.values import id_of
 from .._calls import fake
-from .._calls.children import problem_with
 from .._http.transport import enqueue_timeout_of
-from .._http.waiting import Waiter, run
 from .._models import Added, Job, Json, NewJob
 from .._queue import AsyncQueue, Queue
 from .._runtime import warn_once
@@ -25,8 +23,8 @@ from .._worker.handlers import Unhandled
 from ..testing import FakeServer
 from ._advice import FOR_TASKS
 from ._children import Child
-from ._commit import send_after_commit, transactions_to_await
-from ._commit_queue import CommitQueue
+from ._commit import at_once, send_after_commit, transactions_to_await
+from ._commit_queue import CommitQueue, check_jobs
 from ._job_options import TsqTask, options_of
 from ._outbox_queue import OutboxQueue, faked_transactions
 from ._results import outcome_of_holder, read_result
@@ -49,11 +47,7 @@ setting_changed.connect(_forget_queues)
 def _check_job(queue: Queue, data: Json, enqueue_timeout: Any = None, **options: Any) -> None:
     """Raise for a mistake while the transaction can still roll back."""
     enqueue_timeout_of(enqueue_timeout)
-    job = queue._outgoing(NewJob(data, **options))
-    if job.children is not None and (problem := problem_with(queue._channel.known_settings)):
-        raise ValueError(problem)
-    if any(one.key for one in job.family):
-        run(queue._jobs.check_key_in_transaction(Waiter()))
+    check_jobs(queue, [queue._outgoing(NewJob(data, **options))])
 
 
 def _keeps_results(*levels: Json) -> bool:
@@ -98,7 +92,9 @@ class Backend(BaseTaskBackend):
         result, data, options = self._prepare(task, args, kwargs)
         queue = self.queue(task.queue_name)
         if not (databases := self._transactions_to_await(task)):
-            return self._enqueued(result, queue.add(data, **options))
+            with at_once():  # The task may have opted out of waiting for the commit.
+                added = queue.add(data, **options)
+            return self._enqueued(result, added)
         _check_job(queue, data, **options)
         if options.get("id") is None:
             options["id"] = str(uuid.uuid4())
@@ -106,9 +102,10 @@ class Backend(BaseTaskBackend):
         send_after_commit(
             databases,
             queue.name,
-            id_of(result.id),
+            {id_of(result.id)},
             f"enqueueing {result.id} ({task.module_path})",
             lambda: self._enqueued(result, queue.add(data, **options)),
+            "enqueue",
         )
         return result
 

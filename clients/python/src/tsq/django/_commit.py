@@ -1,10 +1,11 @@
-"""Holds enqueues and cancellations back until their transactions have committed."""
+"""Holds enqueues and other changes back until their transactions have committed."""
 
-from collections.abc import Callable
-from contextlib import nullcontext
+from collections.abc import Callable, Generator, Hashable, Set
+from contextlib import contextmanager, nullcontext
+from contextvars import ContextVar
 from functools import partial
 from itertools import count
-from typing import Any
+from typing import Any, Literal
 from weakref import WeakKeyDictionary, WeakSet
 
 from django.db import connections
@@ -20,6 +21,21 @@ _WITHOUT_AUTOCOMMIT = (
     " 'ENQUEUE_ON_COMMIT' to False in TASKS to send tasks at once"
 )
 
+_is_sending = ContextVar("tsq_is_sending", default=False)
+
+_Kind = Literal["enqueue", "cancel", "other"]
+"""An `enqueue` adds one task, and is left out if its transaction cancels that task."""
+
+
+@contextmanager
+def at_once() -> Generator[None]:
+    """Within this block, no call waits for a commit."""
+    token = _is_sending.set(True)
+    try:
+        yield
+    finally:
+        _is_sending.reset(token)
+
 
 def is_in_test_case(db: Any) -> bool:
     """A `TestCase` never commits, not even the blocks within its own."""
@@ -28,7 +44,9 @@ def is_in_test_case(db: Any) -> bool:
 
 def transactions_to_await() -> list[Any]:
     """This thread's connections that a task must wait for."""
-    found = []
+    found: list[Any] = []
+    if _is_sending.get():
+        return found
     for db in connections.all(initialized_only=True):
         if is_in_test_case(db):
             continue
@@ -62,7 +80,7 @@ _numbers = count()
 
 
 class _HeldCall:
-    """An enqueue or a cancellation, which has two callbacks on each connection.
+    """An enqueue or another change, which has two callbacks on each connection.
 
     `note_commit` precedes all of the application's callbacks, so that the call is known to have
     committed even if one of those raises. `take_turn` keeps the call's place among them.
@@ -72,16 +90,19 @@ class _HeldCall:
         self,
         batch: _Batch,
         commits: int,
-        target: tuple[str, str],
+        queue: str,
+        targets: Set[Hashable],
         label: str,
         send: Callable[[], object],
-        cancels: list[_HeldCall] | None,
+        kind: _Kind,
+        cancels: list[_HeldCall],
     ) -> None:
         self.number = next(_numbers)
-        self.target = target
-        """The queue and the task's id."""
-        self.is_cancellation = cancels is not None
-        self._cancels = [call for call in cancels or [] if not call.is_cancellation]
+        self.queue = queue
+        self.targets = targets
+        """What it changes, such as the ids of tasks."""
+        self.kind = kind
+        self._cancels = [call for call in cancels if call.kind == "enqueue"]
         self._is_cancelled = False
         self._batch = batch
         self._commits = commits
@@ -107,7 +128,7 @@ class _HeldCall:
             raise self._batch.error
 
     def send(self, db: Any) -> None:
-        batch, queue = self._batch, self.target[0]
+        batch, queue = self._batch, self.queue
         _committed[db].discard(self)
         batch.waiting.discard(self)
         if self._is_cancelled:
@@ -125,7 +146,7 @@ class _HeldCall:
                 self._send()
         except Exception as error:
             if isinstance(error, UnavailableError):
-                self._batch.unavailable[self.target[0]] = error
+                self._batch.unavailable[self.queue] = error
             return error
         return None
 
@@ -158,13 +179,14 @@ def _guard_earlier_callbacks(db: Any) -> None:
             db.run_on_commit[index] = savepoints, _Guard(db, callback), is_robust
 
 
-def held_calls(databases: list[Any], queue: str, id: str) -> list[_HeldCall]:
-    """The calls about one task that wait for these connections, in order."""
+def held_calls(databases: list[Any], queue: str, target: Hashable) -> list[_HeldCall]:
+    """The calls about one task or schedule that wait for these connections, in order."""
     calls = {
         callback.call
         for db in databases
         for _, callback, _ in db.run_on_commit
-        if isinstance(callback, _Guard) and callback.call and callback.call.target == (queue, id)
+        if isinstance(callback, _Guard) and callback.call
+        if callback.call.queue == queue and target in callback.call.targets
     }
     return sorted(calls, key=lambda call: call.number)
 
@@ -172,9 +194,10 @@ def held_calls(databases: list[Any], queue: str, id: str) -> list[_HeldCall]:
 def send_after_commit(
     databases: list[Any],
     queue: str,
-    id: str,
+    targets: Set[Hashable],
     label: str,
     send: Callable[[], object],
+    kind: _Kind = "other",
     cancels: list[_HeldCall] | None = None,
 ) -> None:
     """Call `send` once all of these connections have committed.
@@ -184,7 +207,7 @@ def send_after_commit(
     batch = _batches.get(databases[0])
     if batch is None or batch.has_begun:
         batch = _batches[databases[0]] = _Batch()
-    call = _HeldCall(batch, len(databases), (queue, id), label, send, cancels)
+    call = _HeldCall(batch, len(databases), queue, targets, label, send, kind, cancels or [])
     batch.waiting.add(call)
     for db in databases:
         _guard_earlier_callbacks(db)

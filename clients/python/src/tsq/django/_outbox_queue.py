@@ -9,15 +9,16 @@ from django.db import connections
 
 from .._arguments.values import id_of
 from .._calls import fake
+from .._calls.outgoing import Outgoing
 from .._errors import UnavailableError
 from .._found import FoundJob, Outcome
 from .._http.waiting import Waiter, run, run_blocking
 from .._models import Added, NewJob
-from .._queue import Queue
 from .._runtime import warn_once
 from ._advice import TAKEN_ID
 from ._commit import is_in_test_case, transactions_to_await
-from ._commit_queue import cancel_after_commit
+from ._commit_queue import add_after_commit, cancel_after_commit
+from ._held_changes import HeldChanges
 
 
 def faked_transactions(database: str) -> list[Any]:
@@ -28,8 +29,11 @@ def faked_transactions(database: str) -> list[Any]:
     return [db] if db.in_atomic_block and db.commit_on_exit and not is_in_test_case(db) else []
 
 
-class OutboxQueue(Queue):
-    """Its calls go through Django's connection, and so are part of its transaction."""
+class OutboxQueue(HeldChanges):
+    """Its calls go through Django's connection, and so are part of its transaction.
+
+    Those for which the outbox has no kind of row wait for the commit instead.
+    """
 
     def __init__(self, database: str, **arguments: Any) -> None:
         super().__init__(**arguments)
@@ -40,6 +44,13 @@ class OutboxQueue(Queue):
         self, jobs: Iterable[NewJob], *, transaction: object = None, **options: Any
     ) -> list[Added]:
         return super().add_bulk(jobs, transaction=self._or_default(transaction), **options)
+
+    async def _store_jobs(
+        self, waiter: Waiter, jobs: list[Outgoing], transaction: object
+    ) -> list[Added]:
+        if jobs and (databases := faked_transactions(self._database)):
+            return add_after_commit(databases, self, waiter, jobs, "outbox")
+        return await super()._store_jobs(waiter, jobs, transaction)
 
     def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
         return super().find(id, transaction=self._or_default(transaction))

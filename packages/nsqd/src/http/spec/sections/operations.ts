@@ -3,7 +3,7 @@
 import { text } from '@tsq/admin/fields'
 
 import type { Section } from '../endpoint.ts'
-import { anyText, goBoolean, matching, textIfAny } from '../parameter.ts'
+import { anyText, flag, goBoolean, matching, textIfAny } from '../parameter.ts'
 import { dryRun, option, word } from '../parameters.ts'
 import { NOT_REPLICATED, plainText, TEXT } from './shared.ts'
 
@@ -38,7 +38,10 @@ export const OPERATIONS = {
     permission: 'none',
     ...plainText,
   },
-  'GET /info': { summary: 'Show version, addresses and features', returns: ['Info'] },
+  'GET /info': {
+ summary: 'Show version, addresses and features',
+ optional: { limits: flag('Add `max_msg_size`.') },
+ returns: ['Info'] },
   'GET /stats': {
     summary: 'Show depths, counters and clients',
     optional: {
