@@ -30,9 +30,8 @@ export function consumeAll(broker: MemoryBroker, channel: string): string[] {
   const consumer = broker.consume(channel)
   const bodies: string[] = []
   broker.pass(30_000)
-  while (consumer.deliveries.length > 0) {
-    bodies.push(...consumer.deliveries.map(({ body }) => body))
-    consumer.finishAll()
+  for (let some = consumer.finishAll(); some.length > 0; some = consumer.finishAll()) {
+    bodies.push(...some)
     broker.pass(50)
   }
   consumer.leave()

@@ -8,7 +8,9 @@ import { Admin, type ListMessagesOptions } from '@tsq/admin/api'
 import {
   coverageOf,
   DeadLetterQueue,
+  DECLARED,
   doAll,
+  encodeDeclared,
   findKept,
   recordsOf,
   type Steps,
@@ -16,7 +18,7 @@ import {
   whenStored,
 } from '@tsq/broker'
 import { HttpReply } from '@tsq/daemon'
-import { type TopicName, withHeaders } from '@tsq/protocol'
+import { type ChannelName, type TopicName, withHeaders } from '@tsq/protocol'
 
 import { messageRoute } from '../../src/http/admin/message-route.ts'
 import { listRoute } from '../../src/http/jobs/list-route.ts'
@@ -96,6 +98,26 @@ test('an id is reused, and a replacement waits for its run, also under a new lea
     await timeline.pass(FAILOVER_MS)
     assert.equal(await send(cluster, -1, { '##id': 'sync' }), false)
   }
+})
+
+test("only a queue's own channel keeps an id, also under a new leader", async () => {
+  const cluster = await clusterWith({ ...TRACKED, partitions: 1 })
+  const { timeline } = cluster
+  const ofQueue = { max_reported_attempts: 5 }
+  const values = { ...ofQueue, [DECLARED]: encodeDeclared(ofQueue) }
+  await cluster.change({ kind: 'set', channel: CHANNEL, values })
+  await cluster.change({ kind: 'create', channel: 'archive' as ChannelName })
+  const job = { '##id': 'sync', '##reuse': 'true' }
+  const deliveries = subscribe(cluster)
+  for (const number of [0, 1]) {
+    assert.equal(await send(cluster, number, job), true)
+    await timeline.until(() => deliveries.length > number, 5_000)
+    deliveries[number]!.respond('FIN')
+    await timeline.pass(3_000)
+  }
+  leaderOf(cluster)!.kill()
+  await timeline.pass(FAILOVER_MS)
+  assert.deepEqual([await send(cluster, 2, job), await send(cluster, 2, job)], [true, false])
 })
 
 test('the pages have each message once, although a leader dies between them', async () => {

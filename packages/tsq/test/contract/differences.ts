@@ -79,11 +79,14 @@ export const DIFFERENCES: readonly Difference[] = [
       if (script.settings['track_ids'] === false || discardsAfterDelivery(script))
         return withOneKeyPerId(script)
       // An add in a transaction takes effect at a later step, by which its id may have moved.
-      const fixed = script.steps.flatMap((step) =>
-        messagesOf(step).filter(
-          ({ replace }) => replace === 'after' || (step.call === 'addInTransaction' && !replace),
-        ),
-      )
+      const fixed = script.steps.flatMap((step, index) => {
+        const mayMeetRun = script.steps.slice(0, index).some(isDelivery)
+        return messagesOf(step).filter(({ replace }) =>
+          replace !== undefined || step.call === 'replaceMessage'
+            ? mayMeetRun || replace === 'after'
+            : step.call === 'addInTransaction',
+        )
+      })
       return withAddsUnderOneKey(
         withOneKeyPerId(script, (id) => fixed.some((one) => one.id === id)),
       )
