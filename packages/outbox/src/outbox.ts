@@ -21,6 +21,8 @@ import { type OutboxTransaction, runnerFor } from './transactions.ts'
 export interface OutboxOptions {
   /** The table that `tsq outbox create` made; `tsq_outbox` by default. */
   readonly table?: string | undefined
+  /** A larger body is refused, since nsqd would refuse it after the commit. It should equal nsqd's `--max-msg-size`; 1 MiB by default. */
+  readonly maxMessageBytes?: number | undefined
   /** Creates an OpenTelemetry span for every publish, and stores its context in the message's headers. */
   readonly tracing?: Tracing | undefined
 }
@@ -49,11 +51,12 @@ const NEW_OUTBOX = {
   name: 'new Outbox',
   parameters: [
     optionsOf(
-      { table: undefined, tracing: undefined },
+      { table: undefined, maxMessageBytes: undefined, tracing: undefined },
       { 'db pool client connection': 'pass the transaction to each publish' },
     ),
   ],
 }
+const DEFAULT_MAX_MESSAGE_BYTES = 2 ** 20
 const COLUMN_HEADERS = ['##key', '##id', '##defer']
 /** The JSON escapes of NUL and of a surrogate without its other half. */
 const UNSTORABLE = /\\u0000|\\ud[89ab]..(?!\\ud[c-f])|(?<!\\ud[89ab]..)\\ud[c-f]/i
@@ -81,12 +84,16 @@ export class Outbox<Topics extends object = Record<string, unknown>> {
   }
 
   readonly #insert: string
+  readonly #maxBytes: number
   readonly #tracing: Tracing | undefined
 
-  /** @throws {TypeError} for an invalid table name or `tracing`. */
+  /** @throws {TypeError} for an invalid table name, `maxMessageBytes` or `tracing`. */
   constructor(options: OutboxOptions = {}) {
     checkCall(NEW_OUTBOX, arguments, invalid)
-    const { table = DEFAULT_TABLE, tracing } = options
+    const { table = DEFAULT_TABLE, maxMessageBytes = DEFAULT_MAX_MESSAGE_BYTES, tracing } = options
+    if (!Number.isSafeInteger(maxMessageBytes) || maxMessageBytes < 1)
+      throw new TypeError('maxMessageBytes must be a positive integer')
+    this.#maxBytes = maxMessageBytes
     if (tracing && tracing.kind !== 'tsq tracing')
       throw new TypeError('tracing must be the result of tracing() from tsq/otel')
     this.#tracing = tracing
@@ -136,7 +143,14 @@ export class Outbox<Topics extends object = Record<string, unknown>> {
     checkOptions(options)
     const insert = async (trace?: MessageHeaders): Promise<void> => {
       const headers = { ...options.headers, ...trace }
-      await run(this.#insert, rowValues(topic, body, { ...options, headers }))
+      const values = rowValues(topic, body, { ...options, headers })
+      const [, text, bytes] = values as [string, string | null, Buffer | null]
+      const size = Buffer.byteLength(text ?? bytes!)
+      if (size > this.#maxBytes)
+        throw new TypeError(
+          `body too big ${size} > ${this.#maxBytes} (see the option maxMessageBytes)`,
+        )
+      await run(this.#insert, values)
     }
     const publish = { topic, address: undefined, batchSize: undefined }
     await (this.#tracing ? this.#tracing.send(publish, insert) : insert())
@@ -184,6 +198,9 @@ function checkOptions(options: OutboxMessageOptions): void {
     throw new TypeError(`delayMs ${delayMs} is not a non-negative integer`)
   if ([key, id].some((text) => typeof text === 'string' && text.includes('\0')))
     throw new TypeError('PostgreSQL cannot store a NUL character in a key or id')
+  // The driver would replace it, and no call would find the id that was given.
+  if ([key, id].some((text) => typeof text === 'string' && !text.isWellFormed()))
+    throw new TypeError('PostgreSQL cannot store a lone surrogate in a key or id')
 }
 
 function bodyColumns(body: unknown): [text: string | undefined, bytes: Buffer | undefined] {

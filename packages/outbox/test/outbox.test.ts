@@ -60,3 +60,13 @@ test('publishJson validates with the schema of the topic before any SQL runs', a
     [['orders', '{"cents":5}']],
   )
 })
+
+test('a body above maxMessageBytes is refused before any SQL runs', async () => {
+  let statements = 0
+  const client = { query: () => Promise.resolve(statements++) }
+  const large = 'x'.repeat(2 ** 20 + 1)
+  await assert.rejects(new Outbox().publish(client, 't', large), /maxMessageBytes/)
+  assert.equal(statements, 0)
+  await new Outbox({ maxMessageBytes: 2 ** 21 }).publish(client, 't', large)
+  assert.equal(statements, 1)
+})

@@ -39,9 +39,10 @@ export const OPERATIONS = {
     ...plainText,
   },
   'GET /info': {
- summary: 'Show version, addresses and features',
- optional: { limits: flag('Add `max_msg_size`.') },
- returns: ['Info'] },
+    summary: 'Show version, addresses and features',
+    optional: { limits: flag('Add `max_msg_size`.') },
+    returns: ['Info'],
+  },
   'GET /stats': {
     summary: 'Show depths, counters and clients',
     optional: {
