@@ -51,6 +51,18 @@ def together(topic, url, requests):
     return lambda calls: asyncio.run(main(calls))
 
 
+@pytest.mark.parametrize(
+    "id",
+    ["17", "1.50", "a,b", " a ", "a+b&c=%20#", '"\\u0041', "é😀\n", "0123456789abcdef", "é" * 128],
+)
+def test_every_call_finds_an_id_that_add_accepts(topic, url, id):
+    queue = Queue(topic, url)
+    queue.add(1, id=id, delay=60)
+    assert queue.find(id).id == id
+    assert (queue.update(id, data=2), queue.promote(id)) == ("updated", "promoted")
+    assert queue.cancel(id)
+
+
 def test_calls_of_one_kind_share_a_request(together, requests):
     def calls(queue):
         return [*map(queue.find, "abx"), *map(queue.cancel, "cyz")]

@@ -23,6 +23,8 @@ type Rule = readonly [expected: string, test: (value: unknown) => boolean]
 const isText = (value: unknown): boolean => typeof value === 'string' && value.trim() !== ''
 const BOOLEAN: Rule = ['true or false', (value) => typeof value === 'boolean']
 const TEXT: Rule = ['a non-empty string', isText]
+/** The id of a job may consist of spaces. */
+const ID: Rule = ['a non-empty string', (value) => typeof value === 'string' && value !== '']
 const COUNT: Rule = [
   'a positive integer',
   (value) => Number.isSafeInteger(value) && Number(value) > 0,
@@ -75,8 +77,8 @@ const RULES = {
   onWait: ['a function', (value) => typeof value === 'function'],
   from: POSITION,
   position: POSITION,
-  id: TEXT,
-  publishId: TEXT,
+  id: ID,
+  publishId: ID,
   token: TEXT,
   key: TEXT,
   headers: OBJECT,

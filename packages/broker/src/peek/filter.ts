@@ -184,7 +184,10 @@ function textOf({ bytes, start, end }: JsonValue): string {
 
 /** The canonical forms that a publisher's id may have. In the body it may be a number. */
 export function idFormsOf(publishId: string): Buffer[] {
-  const text = Buffer.from(`"${publishId}"`)
+  // UTF-8 has no lone surrogates, but the canonical form of a JSON string does.
+  const text = publishId.isWellFormed()
+    ? Buffer.from(`"${publishId}"`)
+    : Buffer.from(canonical(Buffer.from(JSON.stringify(publishId))), 'latin1')
   if (!STARTS_LIKE_NUMBER.test(publishId)) return [text]
   const number = asFoundBy(POINTER, text)
   return number.equals(text) ? [text] : [text, number]

@@ -1,11 +1,11 @@
-import { type Admin, AdminError, type DeadLetterFilter, TopicKeys } from '@tsq/admin/api'
+import { type Admin, AdminError, type DeadLetterFilter } from '@tsq/admin/api'
 import { UsageError } from '@tsq/daemon/command'
 
 /**
  * The filter for the argument `ids`. A publisher's id may look like a message id, as a short hash
  * does. As in nsqd's job calls, a single such id is the publisher's if a dead letter has it. Those
  * calls cannot decide this: they know neither a dead letter's own id, nor the ids of a plain topic.
- * The same holds for an id with commas, if the topic's ids consist of several fields.
+ * The same holds for an id with commas, which would otherwise be a list, and for one with spaces around it.
  */
 export async function idsOf(
   admin: Admin,
@@ -19,10 +19,7 @@ export async function idsOf(
   const own = { publishId: ids }
   if (isPublishId) return own
   const listed = { ids: ids?.split(',') }
-  const mayBeOwn = ids?.includes(',')
-    ? (await new TopicKeys(() => admin).read(topic)).rules?.dedupeBy.includes(',') === true
-    : /^[0-9a-f]{16}$/.test(ids ?? '')
-  if (!mayBeOwn) return listed
+  if (!/,|^[0-9a-f]{16}$|^\s|\s$/.test(ids ?? '')) return listed
   try {
     const { letters } = await admin.listDeadLetters(topic, channel, {
       ...own,

@@ -47,7 +47,7 @@ export function cancelRoutes(context: WriteContext): Route[] {
 
 export function targetIn(id: unknown, publishId: unknown): Target {
   return id === undefined && publishId !== undefined
-    ? { publish_id: textIn('publish_id', publishId) }
+    ? { publish_id: publishIdIn('publish_id', publishId) }
     : { message_id: idIn(id) }
 }
 
@@ -58,7 +58,7 @@ export function nameOf(target: Target): string {
 function soughtIn(query: HttpRequest['query']): Target | { readonly id: string } {
   const [id, publishId, anyId] = ['id', 'publish_id', 'any_id'].map((name) => query.get(name))
   return (id ?? publishId) === undefined && anyId !== undefined
-    ? { id: textIn('any_id', anyId) }
+    ? { id: publishIdIn('any_id', anyId) }
     : targetIn(id, publishId)
 }
 
@@ -70,6 +70,11 @@ export function textIn(name: string, value: unknown): string {
     {},
     `${name} must be a non-empty string`,
   )
+}
+
+/** An id may consist of spaces. */
+export function publishIdIn(name: string, value: unknown): string {
+  return typeof value === 'string' && value !== '' ? value : textIn(name, value)
 }
 
 export function nodeIn(node: unknown): string | undefined {
@@ -137,7 +142,7 @@ function cancellation({ admin, sampler }: WriteContext, request: HttpRequest): P
 function replacement({ admin, sampler }: WriteContext, request: HttpRequest): Plan {
   const given = strictBody(request, ['topic', 'publish_id', 'body', 'defer_ms', 'key', 'if_id'])
   const topic = topicIn(given['topic'])
-  const publishId = textIn('publish_id', given['publish_id'])
+  const publishId = publishIdIn('publish_id', given['publish_id'])
   const target = {
     topic,
     publishId,

@@ -15,7 +15,7 @@ import { readRoute } from '../api-route.ts'
 import { changeRoutes } from '../change-route.ts'
 import { channelIn, integerParam, strictBody, topicIn } from '../params.ts'
 import { checkAbsence } from '../queues/absence.ts'
-import { textIn } from './cancel-routes.ts'
+import { publishIdIn, textIn } from './cancel-routes.ts'
 import { losslessReply } from './peek-routes.ts'
 import type { WriteContext } from '../context.ts'
 
@@ -115,7 +115,7 @@ function settling(context: WriteContext, request: HttpRequest): Plan {
   const channel = channelIn(json['channel'])
   const filter = filterIn(json)
   const publishId =
-    json['publish_id'] === undefined ? undefined : textIn('publish_id', json['publish_id'])
+    json['publish_id'] === undefined ? undefined : publishIdIn('publish_id', json['publish_id'])
   const letters = lettersIn(json['letters'])
   const limit = limitIn(json)
   const error = json['error'] === undefined ? undefined : textIn('error', json['error'])

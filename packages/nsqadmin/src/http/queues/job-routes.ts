@@ -13,7 +13,7 @@ import { readRoute } from '../api-route.ts'
 import { changeRoutes } from '../change-route.ts'
 import type { WriteContext } from '../context.ts'
 import { channelIn, integerParam, strictBody, topicIn } from '../params.ts'
-import { idIn, nameOf, nodeIn, targetIn, textIn } from '../messages/cancel-routes.ts'
+import { idIn, nameOf, nodeIn, targetIn, publishIdIn } from '../messages/cancel-routes.ts'
 import { filterIn } from '../messages/dead-routes.ts'
 import { losslessReply } from '../messages/peek-routes.ts'
 import { checkAbsence } from './absence.ts'
@@ -82,7 +82,7 @@ function addressIn({ query }: HttpRequest): JobAddress {
   return {
     topic: topicIn(query.get('topic')),
     channel: channelIn(query.get('channel')),
-    id: textIn('id', query.get('id')),
+    id: publishIdIn('id', query.get('id')),
     run: run === undefined ? undefined : idIn(run, 'run'),
     node: nodeIn(query.get('node')),
   }

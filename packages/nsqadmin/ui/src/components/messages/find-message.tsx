@@ -42,7 +42,15 @@ async function search(
   text: string,
   withBody: boolean,
 ): Promise<{ request: CancelRequest; found: FoundMessage }> {
-  const found = await findMessage(topic, text, withBody)
+  let found: FoundMessage
+  try {
+    found = await findMessage(topic, text, withBody)
+  } catch (error) {
+    // An id may have spaces around it, but most come from pasting.
+    const trimmed = text.trim()
+    if (trimmed === text || trimmed === '') throw error
+    return search(topic, trimmed, withBody)
+  }
   return { request: found.id === text ? { topic, id: text } : { topic, publish_id: text }, found }
 }
 
@@ -66,7 +74,7 @@ export function FindMessage({ topic }: { readonly topic: string }) {
   const refresh = (): void => finding.mutate(finding.variables!)
   const submit = (event: FormEvent): void => {
     event.preventDefault()
-    finding.mutate(id.trim())
+    finding.mutate(id)
   }
   return (
     <Panel title="Find a message">
@@ -75,7 +83,7 @@ export function FindMessage({ topic }: { readonly topic: string }) {
           <TextInput isMono value={id} onText={setId} placeholder="18a423ccc1669000" />
         </Field>
         <Row>
-          <Button type="submit" kind="primary" disabled={id.trim() === '' || finding.isPending}>
+          <Button type="submit" kind="primary" disabled={id === '' || finding.isPending}>
             Find
           </Button>
         </Row>
