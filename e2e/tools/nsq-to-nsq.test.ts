@@ -96,6 +96,18 @@ void suite('nsq_to_nsq', () => {
     }
   })
 
+  // NSQ's nsqd has no ids.
+  const withIds = { skip: process.env['TSQ_E2E_NSQD'] !== undefined }
+
+  void test('merged topics keep their ids apart', withIds, async (t) => {
+    const [created, paid] = [await newTopic(), await newTopic()]
+    for (const topic of [created, paid]) await source.postOk(`/pub?topic=${topic}&id=17`, 'same')
+    start(t, created, [`--topic=${paid}`, `--destination-topic=${created}`, ...to(first)])
+    await until('both have arrived', async () => (await first.topic(created))?.message_count === 2)
+    const stored = await first.get(`/peek?topic=${created}`)
+    for (const topic of [created, paid]) assert.ok(stored.includes(`"17~${topic}"`), stored)
+  })
+
   void test('a 64-bit id in a header keeps its digits', async (t) => {
     const topic = await newTopic()
     await using producer = new Producer({ nsqd: source.tcpAddress, optionalHeaders: true })

@@ -2,6 +2,7 @@
 
 export { type Backoff, backoffMs } from './backoff.ts'
 export { CappedMap, CappedSet } from './capped.ts'
+export { suffixedId } from './suffixed-id.ts'
 
 export { formatGoDuration } from './go/duration.ts'
 export { goJson } from './go/json.ts'

@@ -125,6 +125,7 @@ function httpProblemOf(values: ReplayValues): string | undefined {
     '--map': values.renamed.length > 0 && '--middleware',
     '--map-re': values.renamedBy.length > 0 && '--middleware',
     '--transform': values.transform !== '' && '--middleware',
+    '--keep-ids': values.keepsIds && 'no flag, since requests keep their ids',
   }
   const [flag, other] = Object.entries(given).find(([, instead]) => instead !== false) ?? []
   if (flag !== undefined) return `${flag} cannot be used with HTTP traffic; use ${other}`

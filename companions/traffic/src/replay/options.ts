@@ -107,6 +107,11 @@ export const replayOptions = defineOptions({
     default: false,
     doc: 'allow sending to an nsqd or HTTP server that the traffic was recorded from',
   }),
+  keepsIds: boolean({
+    flag: 'keep-ids',
+    default: false,
+    doc: 'send the recorded ids of messages, so that nsqd drops those that it has stored recently. By default each replay adds a suffix of its own',
+  }),
   isLive: boolean({
     flag: 'live',
     default: false,

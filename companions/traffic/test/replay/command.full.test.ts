@@ -52,7 +52,7 @@ test('Ctrl-C waits for responses, and --state resumes from there', async () => {
   assert.match(other.stderr, /belongs to another replay/)
 })
 
-test('each round of --loop is stored, although its messages have ids', async () => {
+test('each replay and each round of --loop is stored, although its messages have ids', async () => {
   using folder = new TempFolder('replay')
   const ids = ['order-1', 'order-1', 'x'.repeat(256), 'ffffffff-1111-8111-9111-111174737100']
   const lines = ids.map((id, i) => {
@@ -70,6 +70,33 @@ test('each round of --loop is stored, although its messages have ids', async () 
   const replay = await runVerb(['replay', to, '--loop=3', '--speed=max', folder.at('lines')])
   assert.equal(replay.status, 0, replay.stderr)
   assert.equal(await countOf(nsqd), 9)
+  for (const [flags, count] of [
+    [[], 12],
+    [['--keep-ids'], 15],
+    [['--keep-ids'], 15],
+  ] as const) {
+    const again = await runVerb(['replay', to, ...flags, '--speed=max', folder.at('lines')])
+    assert.deepEqual([again.status, await countOf(nsqd)], [0, count], again.stderr)
+  }
+})
+
+test('topics that are renamed to one keep their ids apart, also when the replay resumes', async () => {
+  using folder = new TempFolder('replay')
+  const messages = [{ headers: { '##id': 'order-1' }, body: 'x' }]
+  const lines = ['created', 'paid'].map((topic) =>
+    JSON.stringify({ t: '1000', cmd: 'PUB_EXT', topic, answer: 'OK', messages }),
+  )
+  writeFileSync(folder.at('lines'), lines.join('\n'))
+  const state = folder.at('state')
+  const flags = ['--map=created=orders', '--map=paid=orders', `--state=${state}`, '--speed=max']
+  for (let run = 0; run < 2; run++) {
+    const to = `--to=${nsqd.process.tcpAddress}`
+    const replay = await runVerb(['replay', to, ...flags, folder.at('lines')])
+    assert.deepEqual([replay.status, await countOf(nsqd)], [0, 2], replay.stderr)
+    // As if the replay had been killed before it saved its progress.
+    const saved = JSON.parse(readFileSync(state, 'utf8')) as object
+    writeFileSync(state, JSON.stringify({ ...saved, done: {} }))
+  }
 })
 
 test('a replay keeps the digits of a 64-bit id in a header', async () => {

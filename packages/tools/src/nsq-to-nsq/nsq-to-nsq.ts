@@ -1,9 +1,7 @@
 // Publishes the messages of topics to other nsqds. A message is finished once a destination has acknowledged it, or
 // when the filter drops it.
 
-import type { Consumer, Message, MessageHeaders, Producer } from '@tsq/client'
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
-import { RawJson } from '@tsq/protocol'
+import type { Consumer, Message, Producer } from '@tsq/client'
 
 import { makeConsumer, makeProducer, startConsumer } from '../common/clients.ts'
 import { errorText } from '../common/fatal-error.ts'
@@ -17,6 +15,7 @@ import { RoundRobin } from '../delivery/pool.ts'
 import { poolOf } from '../delivery/pools.ts'
 import { ToOne } from '../delivery/to-one.ts'
 import { TrafficLine } from '../delivery/traffic-line.ts'
+import { forward, type OutgoingMessage, outgoingOf } from './forwarding.ts'
 import { isFiltering, applyFilter } from './json-filter.ts'
 import { keyFinder } from './key.ts'
 import type { NsqToNsqOptions } from './options.ts'
@@ -32,15 +31,6 @@ const PRODUCER_DEFAULTS = {
   maxPendingMessages: Number.MAX_SAFE_INTEGER,
   maxPendingBytes: Number.MAX_SAFE_INTEGER,
   closeTimeoutMs: 2_000,
-}
-
-/** Headers that the source nsqd has already acted on. */
-const STRIPPED_HEADERS = new Set(['##defer', '##trace_id', '##batch'])
-
-interface OutgoingMessage {
-  readonly topic: string
-  readonly body: Uint8Array
-  readonly headers: MessageHeaders
 }
 
 export class NsqToNsq {
@@ -61,10 +51,9 @@ export class NsqToNsq {
     const tool = new NsqToNsq(values)
     for (const consumer of tool.#consumers) {
       failWithoutReplay(consumer, fail)
-      const topic = values.destinationTopic === '' ? consumer.topic : values.destinationTopic
       await startConsumer(
         consumer,
-        (message) => tool.#handle(message, topic),
+        (message) => tool.#handle(message, consumer.topic),
         values.nsqdTcpAddresses,
       )
     }
@@ -123,11 +112,14 @@ export class NsqToNsq {
     this.#line.stop()
   }
 
-  async #handle(message: Message, topic: string): Promise<void> {
+  async #handle(message: Message, source: string): Promise<void> {
     const body = this.#filtered(message)
     if (body === undefined) return
     try {
-      const outgoing = { topic, body, headers: forwardedHeaders(message) }
+      const { topics, destinationTopic } = this.#values
+      const isMerged = destinationTopic !== '' && new Set(topics).size > 1
+      const route = { source, destination: destinationTopic || source, isMerged }
+      const outgoing = outgoingOf(message, body, route)
       const key = this.#keyOf(message)
       if (key === undefined) await this.#delivery.deliver(outgoing, message.id, this.#stop.signal)
       else await this.#keyed.deliver(outgoing, key, this.#stop.signal)
@@ -160,14 +152,8 @@ export class NsqToNsq {
 function destinationOf(producer: Producer): Destination<OutgoingMessage> {
   return {
     name: producer.address,
-    send: ({ topic, body, headers }) => producer.publish(topic, body, { headers }),
+    send: (message) => forward(producer, message),
   }
-}
-
-function forwardedHeaders({ headersText }: Message): MessageHeaders {
-  const headers = parseJson(headersText) as MessageHeaders
-  const kept = Object.entries(headers).filter(([name]) => !STRIPPED_HEADERS.has(name))
-  return Object.fromEntries(kept.map(([name, value]) => [name, new RawJson(stringifyJson(value))]))
 }
 
 function shown(body: Buffer): string {

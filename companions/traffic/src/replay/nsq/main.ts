@@ -4,6 +4,7 @@ import path from 'node:path'
 
 import { PublishInput } from './input.ts'
 import { dropAfterMsOf, LIVE_DELAY_MS, type ReplayValues, scheduleOptionsOf } from '../options.ts'
+import { newReplayTag, type ReplayIds } from './replay-ids.ts'
 import { Replayer } from './replayer.ts'
 import { forecast, progress, report, WOULD_FAIL } from '../report.ts'
 import { topicSelector } from './selection.ts'
@@ -64,6 +65,7 @@ export async function replayPublishes(
     delayDivisor: { keep: 1, scale: values.speed, now: Infinity }[values.deferred],
     dropAfterMs: dropAfterMsOf(values),
     rounds: values.rounds,
+    ids: idsOf(values, state),
     transform: isDryRun && transform ? untilFailure(transform, warnIfDryRun) : transform,
     sampler: input.sampler,
     topicFor,
@@ -89,6 +91,14 @@ export async function replayPublishes(
   return isInputGood && (isDryRun || due === acked) && (isExact || !values.isStrict)
 }
 
+/** Live traffic is never sent twice, and a resumed replay must repeat the ids that it has begun with. */
+function idsOf({ keepsIds, isLive }: ReplayValues, state: StateFile | undefined): ReplayIds {
+  if (keepsIds) return {}
+  if (isLive) return { namesTopics: true }
+  const tag = state === undefined ? newReplayTag() : state.tag
+  return { tag, namesTopics: tag !== undefined }
+}
+
 /** The file is tied to everything that decides what a replay publishes, and where. */
 async function openState(
   values: ReplayValues,
@@ -104,6 +114,7 @@ async function openState(
     targets,
     choice: [targetMode, ...names, sample, filter, included, transform, skipMs, lengthMs],
     sampleKey: sampleKey || undefined,
+    keepsIds: values.keepsIds || undefined,
   }
   const plain = JSON.stringify(identity)
   if (!(await Source.hasCapture(files)))

@@ -7,7 +7,7 @@ import { systemTimers, withTimeout } from '@tsq/daemon'
 import type { RecordedConnection } from '../../record/format/recorded.ts'
 import { Account, type Tally } from './account.ts'
 import { bytesIn, messagesIn } from '../../record/messages.ts'
-import { withIdOfRound } from './round-ids.ts'
+import { type ReplayIds, withReplayIds } from './replay-ids.ts'
 import type { KeySampler } from '../sampling.ts'
 import type { TopicSelector } from './selection.ts'
 import { ChannelPublisher, type TargetApi } from '../target/channel-publisher.ts'
@@ -44,6 +44,7 @@ export interface ReplayOptions extends ScheduleOptions {
   readonly transform?: Transform | undefined
   /** How often the recording is played. */
   readonly rounds: number
+  readonly ids?: ReplayIds
   /** The delay of a live replay. Undefined for a recording, which is timed from the start of the replay. */
   readonly liveDelayMs?: number | undefined
   /** Only fills the account, without connecting or waiting. */
@@ -231,7 +232,7 @@ export class Replayer {
     const { delayDivisor, state, dropAfterMs = Infinity } = this.#options
     const { sequence, command, connection, channel } = publish
     const { topic, bytes = publish.body.length } = selection
-    const messages = this.#round === 0 ? selection.messages : this.#withNewIds(selection.messages)
+    const messages = this.#withNewIds(selection, publish.topic)
     // A recording may have the `defer` of an HTTP batch, which nsqd ignores.
     const recordedMs = command === 'MPUB' ? undefined : publish.delayMs
     const lateMs = nowMs - dueMs
@@ -249,9 +250,10 @@ export class Replayer {
     lane.send({ tally, topic, channel, messages, bytes, delayMs, isHttp, onAcked }, nowMs)
   }
 
-  #withNewIds(messages: Selection['messages']): Selection['messages'] {
+  #withNewIds({ topic, messages }: Selection, recordedTopic: string): Selection['messages'] {
     if (messages.every(({ headers }) => headers === undefined)) return messages
-    return messages.map((message) => withIdOfRound(message, this.#round + 1))
+    const formerTopic = topic === recordedTopic ? undefined : recordedTopic
+    return withReplayIds(messages, this.#options.ids ?? {}, this.#round + 1, formerTopic)
   }
 
   /** Connects before starting the clock, so that the first publishes are not late. */

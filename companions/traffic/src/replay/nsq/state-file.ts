@@ -3,12 +3,14 @@ import { readFileSync } from 'node:fs'
 import { putFile } from '@tsq/daemon'
 
 import { type Range, RangeSet } from './range-set.ts'
+import { newReplayTag } from './replay-ids.ts'
 
 const EVERY_MS = 1_000
 
 interface Content {
   /** The identity of the replay: its input, selection and targets. */
   readonly replay: string
+  readonly tag?: string | undefined
   readonly done: Readonly<Record<string, readonly Range[]>>
 }
 
@@ -16,6 +18,8 @@ interface Content {
 export class StateFile implements Disposable {
   /** Whether the file has the old identity. It keeps that identity, since its numbers stay the old ones. */
   readonly isOld: boolean
+  /** Part of the ids of this replay. Undefined in a file of 0.9.0, whose replay has sent the recorded ids. */
+  readonly tag: string | undefined
   /** Called when periodic saves begin to fail. */
   warn: (text: string) => void = () => {}
   #isFailing = false
@@ -33,6 +37,7 @@ export class StateFile implements Disposable {
   constructor(path: string, replay: string, oldReplay?: string, isReadOnly = false) {
     const content = read(path)
     this.#path = path
+    this.tag = content === undefined ? newReplayTag() : content.tag
     this.#replay = content?.replay ?? replay
     this.isOld = this.#replay === oldReplay
     if (this.#replay !== replay && !this.isOld) {
@@ -59,7 +64,7 @@ export class StateFile implements Disposable {
 
   save(): void {
     const done = Object.fromEntries([...this.#done].map(([key, { ranges }]) => [key, ranges]))
-    const content: Content = { replay: this.#replay, done }
+    const content: Content = { replay: this.#replay, tag: this.tag, done }
     putFile(this.#path, JSON.stringify(content), { draft: `${this.#path}.new` })
   }
 
