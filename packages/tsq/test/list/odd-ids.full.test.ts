@@ -34,6 +34,13 @@ const IDS = [
 /** A command line cannot carry these. */
 const ONLY_IN_PROGRAMS = ['nul\0', 'half \ud83d']
 
+async function request(url: string, body?: string): Promise<string> {
+  const response = await fetch(`http://${url}`, body ? { method: 'POST', body } : {})
+  const text = await response.text()
+  assert.equal(response.status, 200, `${url}: ${text}`)
+  return text
+}
+
 async function setUp(t: TestContext) {
   const nsqd = await startNsqd(t)
   const queue = new Queue<string>('q', { connection: nsqd.httpAddress, keepResults: true })
@@ -114,12 +121,6 @@ test("nsqd's routes and those of the web UI find every id", async (t) => {
   })
   await queue.ready()
   for (const id of [...IDS, 'nul\0']) {
-    const request = async (url: string, body?: string): Promise<string> => {
-      const response = await fetch(`http://${url}`, body ? { method: 'POST', body } : {})
-      const text = await response.text()
-      assert.equal(response.status, 200, `${url}: ${text}`)
-      return text
-    }
     const encoded = encodeURIComponent(id)
     await request(`${nsqd.httpAddress}/pub?topic=q&id=${encoded}`, '"published"')
     await request(`${nsqd.httpAddress}/message?topic=q&publish_id=${encoded}`)

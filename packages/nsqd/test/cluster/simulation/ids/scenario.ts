@@ -91,8 +91,8 @@ function withAddsUnderOneKey(script: readonly Step[], hasWorker: boolean): Step[
  */
 function withKeysOfRuns(step: Step, running: readonly Job[]): Step {
   const rekeyed = (job: Job): Job => {
-    const run = running.find(({ id }) => id === job.id)
-    return run === undefined ? job : { ...job, key: run.key }
+    const earlier = running.find(({ id }) => id === job.id)
+    return earlier === undefined ? job : { ...job, key: earlier.key }
   }
   if (step.kind !== 'publish')
     return step.kind === 'replace' || step.kind === 'update'
