@@ -108,6 +108,29 @@ void suite('nsq_to_nsq', () => {
     for (const topic of [created, paid]) assert.ok(stored.includes(`"17~${topic}"`), stored)
   })
 
+  void test('a message whose id other content has taken is stored once', withIds, async (t) => {
+    const topic = await newTopic()
+    await source.postOk(`/channel/create?topic=${topic}&channel=again`)
+    await first.postOk(`/pub?topic=${topic}&id=17`, 'local')
+    for (const id of ['17', '18']) await source.postOk(`/pub?topic=${topic}&id=${id}`, 'relayed')
+    // A second channel delivers the same messages, as a retry would.
+    for (const channel of [CHANNEL, 'again']) {
+      const tool = start(t, topic, [`--channel=${channel}`, ...to(first)])
+      await until('both are finished', async () => {
+        const stats = (await source.topic(topic))?.channels.find(
+          (one) => one.channel_name === channel,
+        )
+        return (
+          stats?.message_count === 2 &&
+          stats.depth + stats.in_flight_count + stats.deferred_count === 0
+        )
+      })
+      await tool.stop()
+      assert.equal((await first.topic(topic))?.message_count, 3)
+    }
+    assert.match(await first.get(`/peek?topic=${topic}`), /"17~[\da-f]{8}"/)
+  })
+
   void test('a 64-bit id in a header keeps its digits', async (t) => {
     const topic = await newTopic()
     await using producer = new Producer({ nsqd: source.tcpAddress, optionalHeaders: true })
