@@ -130,6 +130,9 @@ func encodeJob[T any](c *Client, data T, options AddOptions) (*outgoing, error) 
 	if job.children, err = encodeChildren(c, options); err != nil {
 		return nil, err
 	}
+	if options.AllowFailedChildren {
+		job.headers[allowFailedChildrenHeader] = "true"
+	}
 	if options.ReuseID {
 		job.headers["##reuse"] = "true"
 	}

@@ -38,7 +38,7 @@ func (q *Queue[T]) Cancel(ctx context.Context, id string) (bool, error) {
 }
 
 // CancelWithResult is like [Queue.Cancel], but returns [ResultCancelled], [ResultRunning],
-// [ResultFinished], [ResultDead] or [ResultNotFound].
+// [ResultFinished], [ResultFinishedOrRemoved], [ResultDead] or [ResultNotFound].
 //
 // With ResultRunning the run goes on, but a replacement that was waiting for it has been removed.
 func (q *Queue[T]) CancelWithResult(ctx context.Context, id string) (Result, error) {
@@ -47,7 +47,7 @@ func (q *Queue[T]) CancelWithResult(ctx context.Context, id string) (Result, err
 
 // CancelRunning is like [Queue.CancelWithResult], but also stops a job that has started, and then
 // returns [ResultStopping]. Within a second, the handler's context is cancelled with [ErrCancelled].
-// The job is never retried. It is finished if its handler completes first, which [Queue.Watch] tells.
+// The job is never retried. It is finished if its handler ends first or calls [MarkCompleted].
 // It does not reach a job in the outbox, which needs [Queue.CancelTx].
 func (q *Queue[T]) CancelRunning(ctx context.Context, id string) (Result, error) {
 	result, err := q.change(ctx, "cancel", id, true)

@@ -14,6 +14,8 @@ import (
 const (
 	maxChildren  = 10_000
 	familyHeader = "##with_children"
+
+	allowFailedChildrenHeader = "##allow_failed_children"
 )
 
 // Lost is the state of a child that has ended, but whose result nsqd lacks. Only [Queue.Children] reports it.
@@ -87,6 +89,8 @@ func (m Message) Parent() string { return m.Headers["##parent"] }
 // encodeChildren returns nil only for a job without the option.
 func encodeChildren(c *Client, parent AddOptions) ([]*outgoing, error) {
 	switch {
+	case parent.Children == nil && parent.AllowFailedChildren:
+		return nil, errors.New("tsq: AllowFailedChildren needs Children")
 	case parent.Children == nil:
 		return nil, nil
 	case parent.Delay != 0 || !parent.At.IsZero():

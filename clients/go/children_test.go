@@ -21,7 +21,7 @@ func pages(count int) (children []tsq.Child) {
 
 func TestAParentRunsAfterItsChildrenAndReadsEach(t *testing.T) {
 	s := newStage(t, &tsq.QueueOptions{KeepResults: true, Attempts: 1})
-	options := &tsq.AddOptions{ID: "doc", Name: "merge", Children: pages(3)}
+	options := &tsq.AddOptions{ID: "doc", Name: "merge", Children: pages(3), AllowFailedChildren: true}
 	for _, status := range []tsq.AddStatus{tsq.StatusAdded, tsq.StatusDuplicate} {
 		equal(t, must(s.queue.Add(background, 0, options)).Status, status)
 	}
@@ -46,7 +46,7 @@ func TestAParentRunsAfterItsChildrenAndReadsEach(t *testing.T) {
 
 func TestAParentThatIsRetriedWithItsChildWaitsForIt(t *testing.T) {
 	s := newStage(t, &tsq.QueueOptions{KeepResults: true, Attempts: 1})
-	must(s.queue.Add(background, 0, &tsq.AddOptions{ID: "doc", Children: pages(1)}))
+	must(s.queue.Add(background, 0, &tsq.AddOptions{ID: "doc", Children: pages(1), AllowFailedChildren: true}))
 	var isRepaired atomic.Bool
 	hasLooked := make(chan struct{}, 100)
 	defer s.start(tsq.WorkOptions{Concurrency: 2}, tsq.Returning(func(ctx context.Context, job *tsq.Job[int]) (tsq.State, error) {
@@ -73,6 +73,30 @@ func TestAParentThatIsRetriedWithItsChildWaitsForIt(t *testing.T) {
 	equal(t, must(tsq.ResultOf[tsq.State](background, s.queue, "doc")), tsq.Finished)
 }
 
+func TestAParentDiesOfItsDeadChildAndRunsAfterItsRetry(t *testing.T) {
+	s := newStage(t, &tsq.QueueOptions{KeepResults: true, Attempts: 1})
+	must(s.queue.Add(background, 0, &tsq.AddOptions{ID: "doc", Children: pages(2)}))
+	var isRepaired atomic.Bool
+	defer s.start(tsq.WorkOptions{}, tsq.Returning(func(_ context.Context, job *tsq.Job[int]) (string, error) {
+		if job.Name == "page" && job.Data == 1 && !isRepaired.Load() {
+			return "", errors.New("unreadable")
+		}
+		return "done", nil
+	}))()
+	child := must(s.queue.Children(background, "doc"))[1].ID
+	for round := range 2 {
+		_, err := tsq.ResultOf[string](background, s.queue, "doc")
+		says(t, err, "child "+child+" is dead: unreadable")
+		equal(t, must(s.queue.Find(background, "doc")).Attempts, 0)
+		if round == 1 {
+			isRepaired.Store(true)
+			must(s.queue.Retry(background, child))
+		}
+		must(s.queue.Retry(background, "doc"))
+	}
+	equal(t, must(tsq.ResultOf[string](background, s.queue, "doc")), "done")
+}
+
 func TestReplacingOrCancellingAParentCancelsItsChildren(t *testing.T) {
 	s := newStage(t, &tsq.QueueOptions{KeepResults: true})
 	must(s.queue.Add(background, 0, &tsq.AddOptions{ID: "doc", Children: pages(3)}))
@@ -93,6 +117,7 @@ func TestAFamilyThatCannotHoldIsRefused(t *testing.T) {
 		"nsqd names a child":  {Children: []tsq.Child{{Data: 1, Options: tsq.AddOptions{ID: "x"}}}},
 		"the next stage":      {Children: []tsq.Child{{Data: 1, Options: tsq.AddOptions{Children: pages(1)}}}},
 		"at most 10000":       {Children: pages(10_001)},
+		"needs Children":      {AllowFailedChildren: true},
 		"RESULTS_NOT_KEPT":    {Children: pages(1)},
 	} {
 		if _, err := s.queue.Add(background, 0, &options); err == nil || !strings.Contains(err.Error(), reason) {

@@ -22,6 +22,10 @@ const (
 	Dropped   State = "dropped"
 )
 
+// FinishedOrRemoved is the state of a job that has ended, but is not known to have succeeded. It may have
+// expired or have been discarded, or nsqd has restarted since it finished. With keep_finished, nsqd knows.
+const FinishedOrRemoved State = "finished_or_removed"
+
 // InOutbox is the state of a job that the relay has yet to publish. Only [Queue.FindTx] reports it.
 const InOutbox State = "outbox"
 
@@ -31,7 +35,7 @@ func (s State) hasNotStarted() bool { return s == Waiting || s == Delayed }
 type FoundJob[T any] struct {
 	ID    string
 	State State
-	// Completed reports that a handler is known to have succeeded. Finished alone does not prove that.
+	// Completed reports that a handler is known to have succeeded, as the state Finished does.
 	Completed bool
 	// Data is nil if the body is no longer stored, or is not a T.
 	Data     *T

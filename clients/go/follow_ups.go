@@ -50,6 +50,8 @@ func isInherited(header string, options *PublishOptions) bool {
 		return options.Retry == ""
 	case runTimeHeader:
 		return options.MaxRunTime == 0
+	case allowFailedChildrenHeader:
+		return !options.AllowFailedChildren
 	case "##reuse":
 		return !options.ReuseID
 	case skipHeader:

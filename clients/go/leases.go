@@ -29,7 +29,7 @@ type lease struct {
 
 	keepsResult, isLastAttempt bool
 	isCancelled                atomic.Bool
-	hasValue                   atomic.Bool            // whether a handler from Returning has returned without an error
+	hasCompleted               atomic.Bool            // whether its handler has called MarkCompleted
 	result                     atomic.Pointer[report] // without its token
 	progress                   atomic.Pointer[string]
 

@@ -37,8 +37,7 @@ type report struct {
 // A result is JSON of up to 1 MiB. If it cannot be stored, that is logged and reported to the
 // caller, and the job is finished anyway.
 //
-// After [ErrCancelled], a nil error means that the handler has completed, so its job is finished,
-// with or without KeepResults. To stop halfway, return an error, such as that of ctx.
+// After [ErrCancelled] the result is discarded, unless the handler has called [MarkCompleted].
 func Returning[T, R any](handler func(context.Context, *Job[T]) (R, error)) func(context.Context, *Job[T]) error {
 	if handler == nil {
 		return nil
@@ -49,7 +48,7 @@ func Returning[T, R any](handler func(context.Context, *Job[T]) (R, error)) func
 		if l == nil {
 			return err
 		}
-		if l.hasValue.Store(err == nil); err == nil && l.keepsResult {
+		if err == nil && l.keepsResult {
 			if text, err := reportText("result", value, maxResultBytes); err != nil {
 				l.result.Store(&report{ResultError: shortened(err.Error())})
 			} else {
@@ -57,6 +56,15 @@ func Returning[T, R any](handler func(context.Context, *Job[T]) (R, error)) func
 			}
 		}
 		return err
+	}
+}
+
+// MarkCompleted declares that the handler's work is done, as after a commit. ctx is the handler's. A nil
+// error then finishes the job, even after [ErrCancelled]. Otherwise a handler that watches its context
+// ends a cancelled job as [Cancelled], whatever it returns. Outside a worker, it does nothing.
+func MarkCompleted(ctx context.Context) {
+	if l := leaseOf(ctx); l != nil {
+		l.hasCompleted.Store(true)
 	}
 }
 

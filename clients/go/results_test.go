@@ -112,17 +112,20 @@ func TestProgressIsCheckedThrottledAndRepeated(t *testing.T) {
 	equal(t, last, tsq.Cancelled)
 }
 
-func TestOnlyAValueCompletesACancelledJob(t *testing.T) {
+func TestOnlyMarkCompletedFinishesACancelledJob(t *testing.T) {
 	for result, keepsResults := range map[string]bool{"7": true, "": false} {
 		t.Run(result, func(t *testing.T) {
 			s := newStage(t, &tsq.QueueOptions{KeepResults: keepsResults})
-			s.add(2)
+			s.add(3)
 			defer s.start(tsq.WorkOptions{}, tsq.Returning(func(ctx context.Context, job *tsq.Job[int]) (int, error) {
 				must(s.queue.CancelRunning(background, job.ID))
 				<-ctx.Done()
-				return 7, []error{nil, ctx.Err()}[job.Data]
+				if job.Data < 2 {
+					tsq.MarkCompleted(ctx)
+				}
+				return 7, []error{nil, ctx.Err(), nil}[job.Data]
 			}))()
-			s.await(1, tsq.Cancelled)
+			s.await(2, tsq.Cancelled)
 			first := s.server.Jobs("q")[0]
 			equal(t, []any{first.State, first.Result}, []any{tsq.Finished, result})
 		})

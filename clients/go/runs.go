@@ -113,8 +113,8 @@ func (w *worker) responseTo(l *lease, err error, stack string) response {
 		}
 		return tooLong
 	}
-	// A value shows that the handler has completed, even if it has seen its job's cancellation.
-	if err == nil && (!wasStopped || l.isCancelled.Load() && l.hasValue.Load()) {
+	// A handler that has seen its job's cancellation may return nil with its work half done.
+	if err == nil && (!wasStopped || l.isCancelled.Load() && l.hasCompleted.Load()) {
 		w.reportBadResult(l, orZero(l.result.Load()).ResultError)
 		return finish
 	}

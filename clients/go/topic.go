@@ -106,6 +106,8 @@ func (t *Topic[T]) encodeOne(ctx context.Context, event *NewEvent[T]) (m *outgoi
 		return nil, errors.New("tsq: Replace needs a Queue")
 	case event.Options.Children != nil:
 		return nil, errors.New("tsq: Children need a Queue")
+	case event.Options.AllowFailedChildren:
+		return nil, errors.New("tsq: AllowFailedChildren needs a Queue")
 	case event.Options.ReuseID:
 		return nil, errors.New("tsq: ReuseID needs a Queue")
 	}

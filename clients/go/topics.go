@@ -84,9 +84,11 @@ type PublishOptions struct {
 	// reaches it, the handler's context ends, and the attempt has failed.
 	MaxRunTime time.Duration
 	// Children are up to 10,000 jobs that are added atomically with this one. This job runs once every
-	// child has ended, also if some are dead, and reads them with [Queue.Children]. Only a queue with
-	// KeepResults and without OrderBy takes them.
+	// child has finished, and reads them with [Queue.Children]. If a child fails, this job becomes dead
+	// without running. Only a queue with KeepResults and without OrderBy takes them.
 	Children []Child
+	// AllowFailedChildren runs the job even if some of its Children are dead, cancelled, expired or lost.
+	AllowFailedChildren bool
 }
 
 // Declare creates a topic and a channel, with settings that may be nil.

@@ -204,7 +204,7 @@ func isTiny(value any) bool { return value.(time.Duration) > 0 && value.(time.Du
 // isPassive reports whether a method only serves an interface or reads, and so has nothing to refuse.
 func isPassive(name string) bool {
 	owner, _, _ := strings.Cut(name, ".")
-	return slices.Contains([]string{"Error", "ResultError", "Headers", "Message", "Settings", "Stopping", "IsLastAttempt", "BatchErrors"}, owner) ||
+	return slices.Contains([]string{"Error", "ResultError", "Headers", "Message", "Settings", "Stopping", "IsLastAttempt", "MarkCompleted", "BatchErrors"}, owner) ||
 		slices.Contains([]string{"Consumer.Connected", "Consumer.Pause", "Consumer.Resume"}, name) ||
 		name == "UpdateProgress" || // outside a worker; see TestProgressIsCheckedThrottledAndRepeated
 

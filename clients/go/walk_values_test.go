@@ -29,7 +29,7 @@ var entryPoints = map[string]any{
 	"NewClient": tsq.NewClient, "NewQueue": tsq.NewQueue[any], "Handle": tsq.Handle[any], "Pgx": tsq.Pgx[struct{}, pgxRow],
 	"HoldQueue": tsq.HoldQueue, "Postpone": tsq.Postpone, "Reject": tsq.Reject, "Stopping": tsq.Stopping, "NewServer": tsqtest.NewServer,
 	"Returning": tsq.Returning[any, any], "ResultOf": tsq.ResultOf[any, any], "ResultOfTx": tsq.ResultOfTx[any, any],
-	"UpdateProgress": tsq.UpdateProgress, "IsLastAttempt": tsq.IsLastAttempt, "ResultError": &tsq.ResultError{},
+	"UpdateProgress": tsq.UpdateProgress, "MarkCompleted": tsq.MarkCompleted, "IsLastAttempt": tsq.IsLastAttempt, "ResultError": &tsq.ResultError{},
 	"NewTopic": tsq.NewTopic[any], "Topic": &tsq.Topic[any]{}, "Consumer": &tsq.Consumer{}, "BatchErrors": tsq.BatchErrors{},
 	"Client": &tsq.Client{}, "Queue": &tsq.Queue[any]{}, "Server": &tsqtest.Server{},
 	"Error": &tsq.Error{}, "Headers": &tsq.Headers{}, "Settings": tsq.Settings{}, "Message": tsq.Message{},

@@ -242,7 +242,8 @@ describe('changes in a browser', () => {
       },
       { concurrency: 2 },
     )
-    await queue.add(0, { id: 'film', children: [{ data: 1 }, { data: 2, name: 'slow' }] })
+    const children = [{ data: 1 }, { data: 2, name: 'slow' }]
+    await queue.add(0, { id: 'film', children, allowFailedChildren: true })
     await view.openQueue('videos', '/job?id=film')
     await page.getByText('1 of 2 have ended').waitFor()
     await page.getByRole('row', { name: /slow running "halfway"/ }).waitFor()

@@ -16,7 +16,7 @@ async function report({ data }) {
   console.log(`report of ${data.due}: ${rows[0].count} orders, ${rows[0].cents} cents`)
 }
 
-async function exportOrders({ id, signal, updateProgress }) {
+async function exportOrders({ id, signal, updateProgress, markCompleted }) {
   const { rows } = await db.query('SELECT id, customer, cents FROM orders ORDER BY id')
   const lines = []
   for (const order of rows) {
@@ -28,6 +28,8 @@ async function exportOrders({ id, signal, updateProgress }) {
   // A result is small, so it has only the file's address.
   const insert = 'INSERT INTO exports VALUES ($1, $2) ON CONFLICT (id) DO NOTHING'
   await db.query(insert, [id, lines.join('')])
+  // The file is stored, so a cancellation now comes too late.
+  markCompleted()
   return { url: `/exports/${id}/file` }
 }
 

@@ -15,6 +15,8 @@ import { pick } from './stage.ts'
 const OPTIONS = { timeout: 300_000 }
 /** Enough that each node has some. */
 const DOCS = Array.from({ length: 9 }, (_, i) => `doc-${i}`)
+/** The one parent that does not accept its dead child. */
+const STRICT = DOCS[0]
 const CHILDREN = [
   { data: { to: 'page', result: 'text' } },
   { data: { to: 'page', error: 'unreadable' } },
@@ -25,7 +27,12 @@ const CHILDREN = [
 async function begin(scene: Scene): Promise<() => Promise<void>> {
   const caller = scene.caller()
   const add = (id: string) =>
-    caller.call<Fields>('add', { id, data: { to: 'merge', result: id }, children: CHILDREN })
+    caller.call<Fields>('add', {
+      id,
+      data: { to: 'merge', result: id },
+      children: CHILDREN,
+      allowFailedChildren: id !== STRICT,
+    })
   const schedule = (id: string) =>
     caller.call('schedule', { id, cron: '* * * * * *', data: { to: `${id}@{{due_ms}}` } })
   const dueTimes = (): number[] =>
@@ -55,7 +62,8 @@ async function begin(scene: Scene): Promise<() => Promise<void>> {
       assert.equal((await add(id))['duplicate'], true)
       const children = () => caller.call<Fields[]>('children', { id })
       await caller.call('promote', { id: (await children())[2]!['id'] })
-      assert.deepEqual(await caller.call('result', { id }), { result: id })
+      const wanted = id === STRICT ? { reason: 'dead' } : { result: id }
+      assert.deepEqual(await caller.call('result', { id }), wanted)
       assert.deepEqual(
         (await children()).map((child) =>
           pick(child, 'parent', child['result'] ? 'result' : 'state'),

@@ -1,6 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const FAMILIES = 'packages/broker/test/families/families.test.ts'
+const FAILED = 'packages/tsq/test/queue/failed-children.test.ts'
 const MODEL = 'packages/broker/test/families/model.test.ts'
 const AGAIN = 'packages/broker/test/families/starting-again.test.ts'
 
@@ -9,8 +10,8 @@ export const CHILDREN_MUTANTS: readonly Mutant[] = [
   {
     name: 'children: releases a parent once its first child has ended',
     file: 'broker/dist/src/channel/families/families.js',
-    text: 'return family.next === family.parent;',
-    replacement: 'return family.next > family.first || family.next === family.parent;',
+    text: 'if (family.next < family.parent)',
+    replacement: 'if (family.next < family.parent && family.next === family.first)',
     caughtBy: MODEL,
   },
   {
@@ -36,10 +37,17 @@ export const CHILDREN_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'children: does not wait for a retried child',
-    file: 'broker/dist/src/dedupe/stored-families.js',
-    text: 'channel.families?.addReturned(parent, sequence);',
-    replacement: ';',
-    caughtBy: FAMILIES,
+    file: 'broker/dist/src/channel/families/families.js',
+    text: 'retries === undefined',
+    replacement: 'true',
+    caughtBy: FAILED,
+  },
+  {
+    name: 'children: runs a parent that a restart or a retry has left without a verdict',
+    file: 'broker/dist/src/channel/delivery/screening.js',
+    text: 'mayBeParent && ',
+    replacement: 'false && ',
+    caughtBy: FAILED,
   },
   {
     name: 'children: starts new children beside the stopped ones of their id',

@@ -67,7 +67,43 @@ func (s *Server) endFamily(j *job) {
 	parent := j.topic.latest[j.Headers["##parent"]]
 	if parent != nil && parent.waitsForChildren() && slices.Contains(parent.children, j.ID) && len(parent.pendingChildren()) == 0 {
 		parent.State = tsq.Waiting
+		s.judgeChildren(parent)
 	}
+}
+
+// judgeChildren reports whether a waiting job may run. Otherwise it makes a parent wait for the retries of
+// its children, or makes it dead because a child has failed.
+func (s *Server) judgeChildren(parent *job) bool {
+	if parent.Headers["##allow_failed_children"] == "true" {
+		return true
+	}
+	if len(parent.pendingChildren()) > 0 {
+		parent.State, parent.Delay = tsq.Delayed, 0
+		return false
+	}
+	for _, id := range parent.children {
+		if problem := parent.topic.find(id, "").problem(); problem != "" {
+			parent.Error = "child " + id + " " + problem
+			s.end(parent, tsq.Dead)
+			return false
+		}
+	}
+	return true
+}
+
+// problem is empty for a job that has succeeded. The job must have ended.
+func (j *job) problem() string {
+	switch {
+	case j.State == tsq.Finished && j.finish.ResultError == "":
+		return ""
+	case j.State == tsq.Finished:
+		return "has finished, but its result was not stored: " + j.finish.ResultError
+	case j.State == tsq.Dead:
+		return "is dead: " + j.Error
+	case j.State == tsq.Dropped:
+		return "was dead, and was dropped: " + j.Error
+	}
+	return "was " + string(j.State)
 }
 
 func (s *Server) childrenOf(j *job) object {

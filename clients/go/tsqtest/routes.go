@@ -239,7 +239,7 @@ func (s *Server) deliver(t *topic, count int) (messages []object) {
 	for _, j := range t.jobs {
 		if j.State == tsq.Running {
 			isRunning[j.ID] = true
-		} else if j.State == tsq.Waiting && !isRunning[j.ID] {
+		} else if j.State == tsq.Waiting && !isRunning[j.ID] && s.judgeChildren(j) {
 			waiting = append(waiting, j)
 		}
 	}

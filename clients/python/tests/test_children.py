@@ -39,7 +39,8 @@ def test_a_parent_runs_after_its_children_and_reads_each(queue, server):
         return f"{job.parent} {job.data}"
 
     for status in "added", "duplicate":
-        assert queue.add({}, id="doc", name="merge", children=pages(3)).status == status
+        added = queue.add({}, id="doc", name="merge", children=pages(3), allow_failed_children=True)
+        assert added.status == status
     found, counts = queue.find("doc"), queue.counts()
     assert (found.state, found.due, found.children) == ("delayed", None, ChildCounts(3, 0))
     assert (counts.waiting, counts.delayed, counts.waiting_for_children) == (3, 1, 1)
@@ -49,6 +50,43 @@ def test_a_parent_runs_after_its_children_and_reads_each(queue, server):
         else:
             stack.enter_context(working(queue, handle))
         assert queue.result("doc", timeout=10) == ["doc 0", "dead", "doc 2"]
+
+
+def test_a_parent_dies_of_its_dead_child_and_runs_after_its_retry(queue, server):
+    torn = {1}
+
+    def handle(job):
+        if job.name == "merge":
+            return [one.result for one in queue.children_of(job.id)]
+        if job.data in torn:
+            raise Reject("unreadable")
+        return job.data
+
+    def result():
+        if server:
+            server.run(queue.name, handle)
+        return queue.result("doc", timeout=10)
+
+    queue.add({}, id="doc", name="merge", children=pages(3))
+    child = queue.children_of("doc")[1].id
+    with ExitStack() as stack:
+        if not server:
+            stack.enter_context(working(queue, handle))
+        for retried in ["doc"], [child, "doc"]:
+            with pytest.raises(ResultError, match=f"child {child} is dead: .*unreadable"):
+                result()
+            assert queue.find("doc").attempts == 0
+            torn -= {1} if child in retried else set()
+            assert all(queue.retry(id) for id in retried)
+        assert result() == [0, 1, 2]
+
+
+def test_a_parent_dies_of_its_cancelled_child(queue):
+    queue.add({}, id="doc", children=pages(1))
+    assert queue.cancel(queue.children_of("doc")[0].id)
+    with pytest.raises(ResultError, match="was cancelled") as raised:
+        queue.result("doc", timeout=10)
+    assert raised.value.reason == "dead"
 
 
 def test_a_parent_that_is_retried_with_its_child_waits_for_it(topic, url):
@@ -65,7 +103,7 @@ def test_a_parent_that_is_retried_with_its_child_waits_for_it(topic, url):
             has_looked.set()
 
     with Queue(topic, url, keep_results=True, attempts=1) as queue:
-        queue.add({}, id="doc", children=pages(1))
+        queue.add({}, id="doc", children=pages(1), allow_failed_children=True)
         with working(queue, handle, concurrency=2):
             with pytest.raises(ResultError):
                 queue.result("doc", timeout=10)
@@ -94,6 +132,7 @@ def test_what_cannot_hold_is_refused(queue, url):
         ({"children": pages(1), "delay": 1}, "give them the delay"),
         ({"children": [NewJob(1, id="x")]}, "nsqd names a child"),
         ({"children": [NewJob(1, children=[])]}, "next stage"),
+        ({"allow_failed_children": True}, "needs children"),
         ({"children": pages(10_001)}, "at most 10000"),
     ):
         with pytest.raises(ValueError, match=reason):
@@ -122,6 +161,11 @@ def test_a_django_task_waits_for_its_children(site):
     site.run("""
         import asyncio
         family = job_options(merge, children=(child(answer, one) for one in (1, "raise", 3)))
+        strict = family.enqueue()
+        list(backend.queue().watch(strict.id))
+        strict.refresh()
+        assert strict.status == "FAILED" and "is dead: KeyError" in strict.errors[0].traceback
+        family = job_options(family, allow_failed_children=True)
         with transaction.atomic():
             held = family.enqueue()
             assert backend.queue().find(held.id) is None

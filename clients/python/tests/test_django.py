@@ -339,7 +339,8 @@ def test_the_guide_runs(start, url, tmp_path):
     unchanged = "    def test_unchanged(self):\n        send_receipt.enqueue(21)\n"
     (shop / "tests.py").write_text(faked + tests + unchanged)
     (shop / "tasks.py").write_text(
-        f"{task}{long_task}{merging}@task\ndef unreadable():\n    raise Reject('unreadable')\n"
+        f"{task}{long_task}{merging}from tsq import Reject\n"
+        "@task\ndef unreadable():\n    raise Reject('unreadable')\n"
     )
     manage = partial(
         start,
@@ -358,10 +359,11 @@ def test_the_guide_runs(start, url, tmp_path):
     assert worker.printed(r"order (\d+)") == ["17"]
     assert worker.printed(r"merged (\d+) pages") == ["50"]
     unreadable = "job_options(merge, children=[child(read_page, 8, 0), child(unreadable)])"
-    shell = manage("shell", "-c", f"from shop.tasks import *\n{family}{unreadable}.enqueue(8)")
+    watch = f"default_task_backend.queue('default').watch({unreadable}.enqueue(8).id)"
+    imports = "from shop.tasks import *\nfrom tsq.django import child\n"
+    shell = manage("shell", "-c", f"{imports}print(list({watch})[-1].error)")
     assert shell.wait() == 0, shell.output
-    # The worker logs the exception. django-tasks prints it too, and Django 6 only with DEBUG.
-    assert set(worker.printed(r"Reject: pages (.+) were not read")) == {"[1]"}
+    assert "is dead" in shell.output and worker.printed(r"merged (\d+) pages") == ["50"]
     worker.stop()
 
 

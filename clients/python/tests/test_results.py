@@ -240,6 +240,10 @@ def test_django_reads_results(site):
         next(job for job in backend.queue().watch(late.id) if job.progress)
         assert backend.queue().cancel(late.id, running=True) == "stopping"
         assert ended(late).return_value == "commit"
+        partial = answer.enqueue("partial")
+        next(job for job in backend.queue().watch(partial.id) if job.progress)
+        assert backend.queue().cancel(partial.id, running=True) == "stopping"
+        assert ended(partial).status == "FAILED"
         try:
             backend.get_result("none")
         except Exception as error:
@@ -247,8 +251,8 @@ def test_django_reads_results(site):
         else:
             assert False
     """)
-    statuses = worker.printed(r"answer is (\w+)", 5)
-    assert statuses[1:] == ["READY", "FAILED", "FAILED", statuses[0]]
+    statuses = worker.printed(r"answer is (\w+)", 6)
+    assert statuses[1:] == ["READY", "FAILED", "FAILED", statuses[0], "FAILED"]
 
 
 def test_a_django_task_that_has_finished_without_a_result_is_successful(site, url):

@@ -10,6 +10,8 @@ from tsq.testing import FakeServer
 
 HANDLERS = """
     def end(job):
+        if job.data == 0:
+            job.mark_completed()
         if job.data == "raise":
             raise ValueError("stopped")
         return job.data
@@ -43,14 +45,14 @@ def cancel_when_busy(queue, id):
 @pytest.mark.parametrize("keeps_results", [False, True])
 @pytest.mark.parametrize("processes", [False, True])
 @pytest.mark.parametrize("handler", ["function", "coroutine"])
-def test_only_a_value_completes_a_cancelled_job(
+def test_only_mark_completed_finishes_a_cancelled_job(
     topic, url, script, handler, processes, keeps_results
 ):
     queue = Queue(topic, url, keep_results=keeps_results, settings={"keep_finished": "1h"})
-    ids = [queue.add(data).id for data in (0, None, "raise")]
+    ids = [queue.add(data).id for data in (0, "partial", None, "raise")]
     script(f"{HANDLERS}\n    queue.work({handler}, processes={processes})")
     jobs = [cancel_when_busy(queue, id) for id in ids]
-    assert [job.state for job in jobs] == ["finished", "cancelled", "cancelled"]
+    assert [job.state for job in jobs] == ["finished", *["cancelled"] * 3]
     assert jobs[0].result == (0 if keeps_results else None)
 
 
@@ -63,6 +65,7 @@ def test_a_loop_that_only_reports_progress_keeps_its_lease_and_is_told(topic, ur
             began = time.monotonic()
             while not job.lease_lost:
                 job.update_progress(int(time.monotonic() - began))
+            job.mark_completed()
             return [job.cancelled, job.attempts]
         tsq.Queue({topic!r}, {url!r}, lease=3).work(handle)
     """)
@@ -71,7 +74,7 @@ def test_a_loop_that_only_reports_progress_keeps_its_lease_and_is_told(topic, ur
     assert queue.result(id, timeout=30) == [True, 1]
 
 
-@pytest.mark.parametrize(("value", "state"), [(0, "finished"), (None, "cancelled")])
+@pytest.mark.parametrize(("value", "state"), [(0, "finished"), ("partial", "cancelled")])
 def test_a_fake_server_has_the_same_rule(value, state):
     queue = AsyncQueue("q", settings={"keep_finished": "1h"})
 
@@ -79,6 +82,8 @@ def test_a_fake_server_has_the_same_rule(value, state):
         await queue.cancel(job.id, running=True)
         with suppress(asyncio.CancelledError):
             await asyncio.sleep(60)
+        if value == 0:
+            job.mark_completed()
         return value
 
     async def main():

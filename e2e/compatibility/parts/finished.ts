@@ -71,5 +71,5 @@ export async function checkFinished(folder: string): Promise<void> {
   const found = await fetch(
     `http://${nsqd.httpAddress}/message?${billingOf('reused')}&publish_id=twice`,
   )
-  assert.match(await found.text(), /MESSAGE_NOT_FOUND|"state":"finished"/)
+  assert.match(await found.text(), /MESSAGE_NOT_FOUND|"state":"finished_or_removed"/)
 }

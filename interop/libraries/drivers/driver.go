@@ -54,21 +54,22 @@ type command struct {
 	tsq.AddOptions
 	// Its IDs serve the other calls too. A second field of that name would hide them from a measurement.
 	measurement
-	Call, Hex, Channel string
-	Data               json.RawMessage
-	Priority           *int
-	State              tsq.State
-	Where, After       string
-	Limit              int
-	Settings           tsq.Settings
-	DelayMs            *time.Duration
-	MaxRunTimeMs       time.Duration
-	Replace            any
-	Jobs, Children     []command
-	Cron               string
-	AtMs               int64
-	WaitMs             time.Duration
-	Cancels            bool
+	Call, Hex, Channel  string
+	Data                json.RawMessage
+	Priority            *int
+	State               tsq.State
+	Where, After        string
+	Limit               int
+	Settings            tsq.Settings
+	DelayMs             *time.Duration
+	MaxRunTimeMs        time.Duration
+	Replace             any
+	Jobs, Children      []command
+	AllowFailedChildren bool
+	Cron                string
+	AtMs                int64
+	WaitMs              time.Duration
+	Cancels             bool
 }
 
 func say(event, subject string, details object) {
@@ -156,6 +157,7 @@ func (c command) options() *tsq.AddOptions {
 	if c.AtMs != 0 {
 		options.At = time.UnixMilli(c.AtMs)
 	}
+	options.AllowFailedChildren = c.AllowFailedChildren
 	for _, child := range c.Children {
 		options.Children = append(options.Children, tsq.Child{Data: child.data(), Options: *child.options()})
 	}

@@ -23,6 +23,8 @@ def with_times(given: dict[str, Any]) -> dict[str, Any]:
             given[option] = timedelta(milliseconds=given.pop(field))
     if "reuseId" in given:
         given["reuse_id"] = given.pop("reuseId")
+    if "allowFailedChildren" in given:
+        given["allow_failed_children"] = given.pop("allowFailedChildren")
     if "children" in given:
         given["children"] = [tsq.NewJob(**with_times(one)) for one in given["children"]]
     if "atMs" in given:

@@ -52,9 +52,14 @@ export async function checkWithLibrary(
   } else if (step.call === 'find') {
     const found = await caller.find(step.id)
     const [job] = expected.found!
-    assert.equal(found?.['state'], job?.state)
+    // A failover forgets that a job without a record has completed.
+    const isForgotten = job?.hasRecord === false && found?.['state'] === 'finished_or_removed'
+    assert.equal(
+      found?.['state'],
+      isForgotten && job.state === 'finished' ? 'finished_or_removed' : job?.state,
+    )
     // Without a record, nsqd may know no more of a finished job.
-    if (job !== undefined && (job.state !== 'finished' || job.hasRecord === true)) {
+    if (job !== undefined && (job.outcome === undefined || job.hasRecord === true)) {
       const { data, attempts, completed } = found!
       const wanted = [job.data, job.attempts ?? 0, job.outcome === 'completed']
       assert.deepEqual([data, attempts ?? 0, completed], wanted)

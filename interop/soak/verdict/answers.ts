@@ -34,6 +34,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   running: notRunning,
   completed: notDone,
   finished: (given) => notDone(given) ?? lacksOutcome(given),
+  finished_or_removed: (given) => notDone(given) ?? lacksOutcome(given),
   dead: notDead,
   cancelled: notCancelled,
   not_found: mustBeKnown,

@@ -53,7 +53,9 @@ function problemsOf(report: Report, faults: readonly Fault[]): Violation[] {
     problems.push({ kind: 'loss', atMs: startMs, text: `${id} has got no answer` })
   } else if (answer !== expectedAnswer(report)) {
     const lacksRecord = /\b(?:lost|no_result|not_found|unknown)\b/.test(answer)
-    if (!lacksRecord || !during(report).some(({ fillsDisk }) => fillsDisk))
+    // A parent dies of a child whose record a full disk has not taken.
+    const hasLostChild = report.kind === 'family' && answer === 'dead'
+    if (!(lacksRecord || hasLostChild) || !during(report).some(({ fillsDisk }) => fillsDisk))
       problems.push({ kind: 'answer', atMs: endMs, text: `${id} has got "${answer}"` })
   }
   for (const [i, run] of runs.entries()) {

@@ -252,7 +252,7 @@ export {
 export { type Intent, IntentReader, withMovedFrom } from './dedupe/intent.ts'
 export { type IdState, holdsId, idStateIn } from './peek/id-state.ts'
 export { asFoundBy } from './json/value-finder.ts'
-export { readContent, replacedRunOf, resolvePublishId } from './peek/publish-id.ts'
+export { lastRetryOf, readContent, replacedRunOf, resolvePublishId } from './peek/publish-id.ts'
 export { type Replacement, type ReplaceResult, whenStored } from './log/outcomes.ts'
 export { directiveIn } from './dedupe/directives.ts'
 export {

@@ -436,7 +436,7 @@ export interface PeekResult {
 
 /** Selects dead letters; all by default. */
 export interface DeadChoice {
-  /** `requeued`, `rejected`, `timed out`, `connection lost` or `expired` */
+  /** `requeued`, `rejected`, `timed out`, `connection lost`, `expired` or `child failed` */
   readonly why?: string
   /** A value in the body: `json:/customer/id=c7` */
   readonly where?: string

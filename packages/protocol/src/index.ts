@@ -237,6 +237,7 @@ export {
   CHILD_HEADER,
   type ChildCounts,
   type ChildJob,
+  ALLOW_FAILED_CHILDREN_HEADER,
   CHILDREN_FEATURE,
   CHILDREN_HEADER,
   type Family,

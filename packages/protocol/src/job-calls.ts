@@ -86,6 +86,8 @@ interface NewJob extends Call, Change {
   readonly ttl_ms?: number | undefined
   /** The job waits until these have ended. It then takes neither `delay_ms` nor `ttl_ms`. */
   readonly children?: readonly ChildJob[] | undefined
+  /** The job runs even if some of its children have failed. */
+  readonly allow_failed_children?: boolean | undefined
 }
 
 export interface AddCall extends NewJob {
@@ -136,11 +138,13 @@ export type JobCall =
   | ListCall
   | ScheduleCall
 
+/** A job is `finished` only if a handler is known to have succeeded. */
 export type JobState =
   | 'waiting'
   | 'delayed'
   | 'running'
   | 'finished'
+  | 'finished_or_removed'
   | 'dead'
   | 'cancelled'
   | 'replaced'
@@ -156,7 +160,7 @@ export interface JobView {
   readonly state: JobState
   /** Present if the call has named no channel, unless the job waits in its topic. */
   readonly channel?: string | undefined
-  /** Present if the state is `finished`. */
+  /** `completed` if the state is `finished`, and `unknown` if it is `finished_or_removed`. */
   readonly outcome?: 'completed' | 'unknown' | undefined
   /** Absent if the job waits in its topic, or has finished without a record. */
   readonly attempts?: number | undefined

@@ -19,6 +19,8 @@ export const LOST_CHILD = 'lost'
 export const FAMILY_HEADER = '##with_children'
 /** On a stored parent: the message id of its first child, a slash, and the number of its children. */
 export const CHILDREN_HEADER = '##children'
+/** On a parent: `true` if it runs even though some of its children have failed. */
+export const ALLOW_FAILED_CHILDREN_HEADER = '##allow_failed_children'
 /** On a stored child: the message id of its parent, a slash, and the number of that parent's children. */
 export const CHILD_HEADER = '##child'
 /** On a stored child: the publish id of its parent, or else that parent's message id. */
@@ -30,6 +32,7 @@ const ADDED = { headers: 3, bytes: 1_024 }
 const RESERVED: ReadonlySet<string> = new Set([
   ...['id', 'once', 'reuse', 'replace', 'cancel', 'defer'].map((name) => `##${name}`),
   FAMILY_HEADER,
+  ALLOW_FAILED_CHILDREN_HEADER,
   CHILDREN_HEADER,
   CHILD_HEADER,
   PARENT_HEADER,

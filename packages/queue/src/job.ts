@@ -157,6 +157,10 @@ export class MessageJob<Data> implements Job<Data> {
     return (async (...given: []) => await read(...given)) as Job['children']
   }
 
+  get markCompleted(): () => void {
+    return checking(JOB_CALLS.markCompleted, () => void (this.#message.hasCompleted = true))
+  }
+
   get updateProgress(): (progress: unknown) => Promise<void> {
     return checking(JOB_CALLS.updateProgress, (progress) => {
       const json = reportText('progress', progress)

@@ -4,7 +4,13 @@ import { randomUUID } from 'node:crypto'
 
 import { ArgumentError } from '@tsq/client'
 import type { JobWrite } from '@tsq/outbox'
-import { MAX_CHILDREN, MAX_PRIORITY, RUN_TIME_HEADER, SKIP_HEADER } from '@tsq/protocol'
+import {
+  ALLOW_FAILED_CHILDREN_HEADER,
+  MAX_CHILDREN,
+  MAX_PRIORITY,
+  RUN_TIME_HEADER,
+  SKIP_HEADER,
+} from '@tsq/protocol'
 import { isOptions, kindOf } from '@tsq/protocol/calls'
 
 import { CHILD_ADVICE } from './arguments/advice.ts'
@@ -18,7 +24,7 @@ import { RETRY_SYNTAX, retryOf, warnOfRetryAsCount } from './retry.ts'
 import type { ChildOptions, JobOptions } from './types.ts'
 
 export const JOB_OPTIONS =
-  'name id reuseId skipIfTaken delay key replace priority attempts retry maxRunTime children'.split(
+  'name id reuseId skipIfTaken delay key replace priority attempts retry maxRunTime children allowFailedChildren'.split(
     ' ',
   )
 const CHILD_FIELDS = 'data name delay key priority attempts retry maxRunTime'.split(' ')
@@ -60,7 +66,9 @@ export function newJob(connector: QueueConnector, data: unknown, options: JobOpt
     key,
     ...deliveryOf(connector, options),
   }
-  const { children } = options
+  const { children, allowFailedChildren = false } = options
+  if (typeof allowFailedChildren !== 'boolean') refuse('allowFailedChildren must be true or false')
+  if (allowFailedChildren && children === undefined) refuse('allowFailedChildren needs children')
   if (children === undefined) return job
   if (options.delay !== undefined)
     refuse('a job with children runs when they have ended; give the delay to the children')
@@ -120,6 +128,7 @@ function headersOf(options: JobOptions, isDelayed: boolean): Record<string, stri
   }
   if (options.reuseId) headers = { ...headers, '##reuse': 'true' }
   if (options.skipIfTaken) headers = { ...headers, [SKIP_HEADER]: 'true' }
+  if (options.allowFailedChildren) headers = { ...headers, [ALLOW_FAILED_CHILDREN_HEADER]: 'true' }
   if (options.replace === 'after') headers = { ...headers, '##after': 'true' }
   // A delay counts from the job's arrival, so jobs with one due time would lose their order.
   if (isDelayed && delay instanceof Date) headers = { ...headers, '##due': String(delay.getTime()) }

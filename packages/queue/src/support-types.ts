@@ -42,11 +42,10 @@ export interface JobChanges<Input = unknown> extends Pick<
 
 /**
  * The state of a job to which a call does not apply. `finished` means that its handler has resolved,
- * and `finished_or_removed` that its `outcome` is unknown, as after `keepDead` has discarded it.
+ * and `finished_or_removed` that it has ended but is not known to have succeeded, as after `keepDead` has discarded it.
  */
 export type OtherState<Applies extends string> =
   | Exclude<FoundJob['state'], Applies | 'outbox' | RemovedState>
-  | 'finished_or_removed'
   | 'not_found'
 
 export type PromoteResult = 'promoted' | OtherState<'delayed'> | 'outbox'

@@ -26,6 +26,7 @@ const FIELDS = optionsOf({
   postpone: RULES.function,
   holdQueue: RULES.function,
   updateProgress: RULES.function,
+  markCompleted: RULES.function,
 } satisfies Record<keyof Job, Rule | undefined>)
 
 /**
@@ -60,6 +61,7 @@ export function createTestJob<Data, const Name extends string | undefined = unde
     holdQueue: (delay) =>
       Promise.resolve(message.requeue(holdMsOf(delay, Date.now()), { counts: false })),
     updateProgress: (progress) => Promise.resolve(void reportText('progress', progress)),
+    markCompleted: () => {},
     ...fields,
     ...values,
     message,

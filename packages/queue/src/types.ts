@@ -213,17 +213,20 @@ export interface JobOptions<Child = ChildOptions> {
    */
   readonly replace?: boolean | 'after' | undefined
   /**
-   * Up to 10,000 jobs that are added atomically with this one. This job runs once every child has ended,
-   * also if some are dead, and reads them with `job.children()`. It takes no `delay`, and its queue
-   * needs `keepResults` and no `orderBy`. Cancelling or replacing it cancels its children.
+   * Up to 10,000 jobs that are added atomically with this one. This job runs once every child has
+   * finished, and reads them with `job.children()`. If a child fails, the job becomes dead without
+   * running. It takes no `delay`, and its queue needs `keepResults` and no `orderBy`. Cancelling or
+   * replacing it cancels its children.
    */
   readonly children?: readonly Child[] | undefined
+  /** Runs the job even if some of its `children` are dead, cancelled, expired or lost. */
+  readonly allowFailedChildren?: boolean | undefined
 }
 
 /** A child of a job. nsqd gives it an id. It has its parent's `key` unless it names one, and no other option of the parent. */
 export interface ChildOptions<Data = unknown> extends Omit<
   JobOptions<never>,
-  'id' | 'reuseId' | 'skipIfTaken' | 'replace' | 'children'
+  'id' | 'reuseId' | 'skipIfTaken' | 'replace' | 'children' | 'allowFailedChildren'
 > {
   readonly data: Data
 }
@@ -278,9 +281,17 @@ export interface CancelOptions {
 /**
  * What `cancel()` did. `outbox` means that the cancellation is in the outbox, for the relay to
  * apply. `running`, `finished` and `dead` are the state of a job that can no longer be cancelled.
+ * So is `finished_or_removed`, for a job that has ended but is not known to have succeeded.
  * With `running`, a replacement that was waiting for that run is cancelled.
  */
-export type CancelResult = 'cancelled' | 'outbox' | 'running' | 'finished' | 'dead' | 'not_found'
+export type CancelResult =
+  | 'cancelled'
+  | 'outbox'
+  | 'running'
+  | 'finished'
+  | 'finished_or_removed'
+  | 'dead'
+  | 'not_found'
 
 /** How a job with a record has ended, if no handler has finished it. A `dropped` job was dead before. */
 export type RemovedState = 'cancelled' | 'replaced' | 'expired' | 'dropped'
@@ -288,14 +299,20 @@ export type RemovedState = 'cancelled' | 'replaced' | 'expired' | 'dropped'
 export interface FoundJob<Input = unknown, Result = unknown> {
   readonly id: string
   /**
-   * `finished` also stands for a job that a limit or an operator has discarded; see `outcome`. A
+   * `finished` means that a handler has succeeded. A job that is `finished_or_removed` was discarded,
+   * as by `keepDead` or a TTL, or nsqd no longer knows how it has ended, as after a restart. A
    * {@link RemovedState} occurs only with `keepFinished`.
    */
-  readonly state: 'outbox' | 'waiting' | 'delayed' | 'running' | 'finished' | 'dead' | RemovedState
-  /**
-   * Present for a finished job. With `unknown` it was discarded, as by `keepDead`, or nsqd no longer
-   * knows that its handler resolved, as after a restart.
-   */
+  readonly state:
+    | 'outbox'
+    | 'waiting'
+    | 'delayed'
+    | 'running'
+    | 'finished'
+    | 'finished_or_removed'
+    | 'dead'
+    | RemovedState
+  /** `completed` if the state is `finished`, and `unknown` if it is `finished_or_removed`. */
   readonly outcome?: 'completed' | 'unknown'
   /** The job's data as it was added. nsqd may no longer have the data of a finished job. */
   readonly data: Input | undefined
@@ -379,6 +396,12 @@ export interface Job<Data = unknown> {
    * throws at once for a value that is no JSON. A larger value is left out, and emitted as `error`.
    */
   readonly updateProgress: (progress: unknown) => Promise<void>
+  /**
+   * Declares that the work is done, as after a commit. Returning then finishes the job, even if it was
+   * cancelled meanwhile. Otherwise a handler that has read `signal` ends a cancelled job as `cancelled`,
+   * whatever it returns.
+   */
+  readonly markCompleted: () => void
   /**
    * Reads the job's children in the order in which they were given, each with its `state`, and its
    * `result` or `error`. The list is empty for a job without children. The types are not checked.

@@ -63,6 +63,27 @@ class Entry:
         return self.due <= now and not self.pending_children
 
     @property
+    def failed_child(self) -> str | None:
+        """Why the job must not run, once its children have ended."""
+        if self.pending_children or self.job.headers.get("##allow_failed_children") == "true":
+            return None
+        failed = (one for one in self.children or () if one.problem is not None)
+        return next((f"child {one.job.id} {one.problem}" for one in failed), None)
+
+    @property
+    def problem(self) -> str | None:
+        """For a job that has ended. It is None if the job has succeeded."""
+        match self.state:
+            case "finished":
+                error = (self.notices.result or {}).get("result_error")
+                return error and f"has finished, but its result was not stored: {error}"
+            case "dead":
+                return f"is dead: {self.error}"
+            case "dropped":
+                return f"was dead, and was dropped: {self.error}"
+        return f"was {self.state}"
+
+    @property
     def is_stopping(self) -> bool:
         return self.state == "running" and self.notices.is_cancelled
 
@@ -113,6 +134,14 @@ class FakeTopic:
         entry.state = "cancelled"
         if self._by_id.get(entry.job.id) is entry:
             del self._by_id[entry.job.id]
+
+    def fail_parents(self, child: Entry | None = None) -> None:
+        """Make each waiting parent dead that has a failed child, or only the parent of `child`."""
+        for entry in self._entries:
+            if entry.state != "waiting" or not entry.children:
+                continue
+            if (child is None or child in entry.children) and (error := entry.failed_child):
+                entry.state, entry.error, entry.ended = "dead", error, self._clock.now
 
     def hold_for(self, seconds: float) -> None:
         self._held_until = max(self._held_until, self._clock.now + seconds)
@@ -255,6 +284,7 @@ class FakeTopic:
             case "cancel", "waiting" | "delayed":
                 self._by_id.pop(id).state = "cancelled"
                 self._cancel_children(entry)
+                self.fail_parents(entry)
                 if (run := entry.awaited_run) is None:
                     return "cancelled"
                 self._by_id[id] = run

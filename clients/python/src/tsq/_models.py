@@ -30,6 +30,7 @@ JobState = Literal[
     "delayed",
     "running",
     "finished",
+    "finished_or_removed",
     "dead",
     "cancelled",
     "replaced",
@@ -67,18 +68,20 @@ class Notices:
     on_progress: Callable[[], object] | None = None
     has_value: bool = False
     """Whether the handler has returned anything but None."""
+    has_completed: bool = False
+    """Whether the handler has called `mark_completed`."""
     message_id: str = ""
     """nsqd's own id, for spans."""
 
     @property
     def has_outrun_cancellation(self) -> bool:
-        """A value shows that the handler has completed, even if it has seen its cancellation."""
-        return self.is_cancelled and self.has_value
+        """Whether the job is cancelled, but its handler must be left to return."""
+        return self.is_cancelled and (self.has_value or self.has_completed)
 
     @property
     def may_be_half_done(self) -> bool:
         """For a handler that has returned."""
-        return self.has_seen_loss and not self.has_outrun_cancellation
+        return self.has_seen_loss and not (self.is_cancelled and self.has_completed)
 
     def keep(self, value: object) -> None:
         """Take what the handler has returned. The first value counts."""
@@ -133,7 +136,7 @@ class Delivery:
     published_ms: int | None = field(default=None, compare=False)
     """When nsqd has stored it, in Unix milliseconds."""
     lease_lost: _LeaseLost = field(default=_LeaseLost(), repr=False, compare=False)
-    """True once another worker may get it, or it is cancelled. Raise or return None then."""
+    """True once another worker may get it, or it is cancelled. Raise or return then."""
 
     if not TYPE_CHECKING:
 
@@ -230,7 +233,8 @@ class Job[Data = Any](Delivery):
     def cancelled(self) -> bool:
         """Whether a caller has cancelled the job while it runs.
 
-        To stop, raise or return None. A handler that returns a value has completed its job.
+        To stop, raise or return. The job then ends as cancelled, whatever the handler returns,
+        unless it has called `mark_completed`.
         """
         return self._notices.is_cancelled and self.lease_lost
 
@@ -238,6 +242,13 @@ class Job[Data = Any](Delivery):
     def is_last_attempt(self) -> bool:
         """Whether the job becomes a dead letter if this attempt fails."""
         return self._notices.is_last_attempt
+
+    def mark_completed(self) -> None:
+        """Declare that the work is done, as after a commit.
+
+        Returning then finishes the job, even if it was cancelled meanwhile.
+        """
+        self._notices.has_completed = True
 
     def update_progress(self, progress: object) -> None:
         """Show a JSON value of up to 4 KiB to `find` and `watch`.
@@ -283,6 +294,7 @@ class NewJob[Data = Any]:
     reuse_id: bool = False
     skip_if_taken: bool = False
     children: Iterable[NewJob[Any]] | None = None
+    allow_failed_children: bool = False
 
 
 @explained()

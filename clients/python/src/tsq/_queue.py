@@ -297,6 +297,7 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
         reuse_id: bool = False,
         skip_if_taken: bool = False,
         children: Iterable[NewJob[Any]] | None = None,
+        allow_failed_children: bool = False,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
     ) -> Added:
@@ -321,8 +322,11 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
                 running, and not for the rest of the hour.
             skip_if_taken: The job is a duplicate if its id is taken, even by other content.
             children: Up to 10,000 jobs without ids, which are added atomically with this one. This
-                job runs once every child has ended, also if some are dead, and its handler reads
-                them with `children_of(job.id)`. The queue needs `keep_results`, and no `order_by`.
+                job runs once every child has finished, and its handler reads them with
+                `children_of(job.id)`. If a child fails, this job becomes dead without running. The
+                queue needs `keep_results`, and no `order_by`.
+            allow_failed_children: Run the job even if some of its `children` are dead, cancelled,
+                expired or lost.
             transaction: A PostgreSQL connection, cursor or session of psycopg, asyncpg, Django or
                 SQLAlchemy. The job is written to the outbox, and runs only if that commits.
             enqueue_timeout: How long this call may take, so that a web request can fail quickly.
@@ -350,6 +354,7 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
             reuse_id=reuse_id,
             skip_if_taken=skip_if_taken,
             children=children,
+            allow_failed_children=allow_failed_children,
         )
         return self.add_bulk([job], transaction=transaction, enqueue_timeout=enqueue_timeout)[0]
 
@@ -465,6 +470,7 @@ class AsyncQueue[Data = Any](_BaseQueue, AsyncClosing, AsyncJobMethods[Data], As
         reuse_id: bool = False,
         skip_if_taken: bool = False,
         children: Iterable[NewJob[Any]] | None = None,
+        allow_failed_children: bool = False,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
     ) -> Added:
@@ -486,6 +492,7 @@ class AsyncQueue[Data = Any](_BaseQueue, AsyncClosing, AsyncJobMethods[Data], As
             reuse_id=reuse_id,
             skip_if_taken=skip_if_taken,
             children=children,
+            allow_failed_children=allow_failed_children,
         )
         return (
             await self.add_bulk([job], transaction=transaction, enqueue_timeout=enqueue_timeout)

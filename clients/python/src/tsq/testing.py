@@ -167,6 +167,7 @@ class FakeServer:
     ) -> Iterator[tuple[FakeTopic, list[Entry]]]:
         topic = self._topic(queue if channel is None else f"{queue}/{channel}")
         for _ in range(_MAX_RUNS):
+            topic.fail_parents()
             pending = self._pending(queue, "queue")
             if channel is not None:
                 topic.follow_topic(self._topic(queue))
@@ -244,6 +245,8 @@ async def _complete(remainder: Remainder, entry: Entry) -> None:
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
 
     def cancel() -> None:
+        if entry.notices.has_outrun_cancellation:
+            return
         if task is not None and not entry.notices.has_seen_loss and task.cancel():
             entry.notices.has_seen_loss = True
 

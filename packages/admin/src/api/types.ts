@@ -302,7 +302,7 @@ export interface DeadLetterFilter {
   readonly publishId?: string | undefined
   /** A value in the JSON body: `json:/customer/id=c7`. */
   readonly where?: string | undefined
-  /** Why it was dead-lettered: `requeued`, `rejected`, `timed out`, `connection lost` or `expired`. */
+  /** Why it was dead-lettered: `requeued`, `rejected`, `timed out`, `connection lost`, `expired` or `child failed`. */
   readonly why?: string | undefined
   /** Only on this nsqd, named as in results. */
   readonly node?: string | undefined
@@ -378,9 +378,12 @@ export interface FinishedRecord {
 /** What has become of a message in one channel. */
 export interface MessageInChannel {
   readonly channel: string
-  /** `finished` also stands for cancelled, expired and dropped, and for a message older than the channel. */
-  readonly state: 'waiting' | 'deferred' | 'in_flight' | 'finished' | 'dead'
-  /** Present if a consumer is known to have finished it, which takes a lease or a record. */
+  /**
+   * `finished_or_removed` stands for a message that is not known to have been finished. It may have been
+   * cancelled, have expired, have been dropped, or be older than the channel. A `record` says which.
+   */
+  readonly state: 'waiting' | 'deferred' | 'in_flight' | 'finished' | 'finished_or_removed' | 'dead'
+  /** Present if a consumer is known to have finished it, which takes a lease, `track_ids` or a record. */
   readonly completed?: true
   readonly record?: FinishedRecord
   /** Present if runs have ended with their worker, and so have used no attempt. */

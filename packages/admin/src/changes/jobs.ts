@@ -30,7 +30,7 @@ function find(admin: Admin, { topic, channel, ids, node }: JobTarget): Promise<A
 export function stateText(job: JobView | undefined): string {
   if (job === undefined) return 'it is no longer known'
   const { state, outcome, stopping, children } = job
-  if (state === 'finished')
+  if (outcome !== undefined)
     return outcome === 'completed' ? 'it has run' : 'it has run, or was removed'
   if (stopping === true) return 'it is stopping already'
   if (state === 'delayed' && children !== undefined) return 'it waits for its children'

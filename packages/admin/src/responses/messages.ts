@@ -186,13 +186,13 @@ const MESSAGE_IN_CHANNEL = object(
   {
     channel: name(),
     state: choice(
-      ['waiting', 'deferred', 'in_flight', 'finished', 'dead'],
-      "The message's state in this channel. A cancelled, expired or dropped message is also reported as `finished`; only `completed` proves success.",
+      ['waiting', 'deferred', 'in_flight', 'finished', 'finished_or_removed', 'dead'],
+      "The message's state in this channel. It is `finished` only if a consumer is known to have finished it. Any other message that the channel no longer has is `finished_or_removed`, and its `record`, if it has one, says how it has ended.",
     ),
   },
   {
     completed: boolean(
-      'True if a consumer is known to have finished it. Without `keep_finished`, nsqd remembers that for the latest 100,000 leases of a channel, until a restart.',
+      'True if a consumer is known to have finished it. Without `keep_finished`, nsqd remembers that until a restart for the latest 100,000 leases of a channel, and with `track_ids` for any deliveries.',
     ),
     attempts: integer(
       'How many times the message has been delivered. Absent once it is finished, unless it has a record.',

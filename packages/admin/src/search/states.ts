@@ -2,6 +2,8 @@
 
 import type { Cancelled, Reply, Status } from './members.ts'
 
+const ENDED: ReadonlySet<string> = new Set(['finished', 'finished_or_removed', 'dead'])
+
 /**
  * Whether the message can still run. A stored message that no channel has yet is pending, because
  * it waits in its topic.
@@ -14,7 +16,7 @@ export function isPending({
   readonly channels: readonly { readonly state: string }[]
 }): boolean {
   if (channels.length === 0) return stored
-  return channels.some(({ state }) => state !== 'finished' && state !== 'dead')
+  return channels.some(({ state }) => !ENDED.has(state))
 }
 
 /**

@@ -130,7 +130,15 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#window = state.window
     this.deferral = state.deferral
     this.#messages = state.messages
-    this.#messages.openFamilies = () => new Families(state, shared.clock)
+    this.#messages.openFamilies = () =>
+      new Families(state, shared.clock, {
+        childRetriesOf: (parent) => this.childRetriesOf(parent),
+        judge: (children) => host.judgeChildren(this, children),
+        deadLetter: (parent, error) => {
+          this.#retries.childFailed(parent, error)
+          onChanged()
+        },
+      })
     this.#wakeups = state.wakeups
     this.#counts = state.counts
     this.#warnings = new ChannelWarnings(state.counts, warn)
@@ -430,7 +438,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
 
   // ---- Jobs with children ---------------------------------------------------------------------------------------
 
-  /** Undefined unless a parent waits for its children. */
+  /** Undefined unless a parent waits for its children, or has waited and is still pending. */
   get families(): Families | undefined {
     return this.#messages.families as Families | undefined
   }
@@ -568,6 +576,10 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   /** Writes the records of `keep_finished`; undefined without that setting. */
   get recorder(): Recorder | undefined {
     return this.#messages.recorder
+  }
+
+  get tracksIds(): boolean {
+    return this.#host.intake.tracked !== undefined
   }
 
   get isPaused(): boolean {

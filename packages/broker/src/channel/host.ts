@@ -1,6 +1,8 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { OnDefect } from '../base/assert.ts'
+import type { Steps } from '../base/steps.ts'
+import type { Children } from '../log/parents.ts'
 import type { Alarms } from '../time/alarms.ts'
 import type { Clock } from '../time/clock.ts'
 import type { Turn } from '../time/turn.ts'
@@ -37,6 +39,9 @@ export interface ChildRetries {
   readonly total: number
 }
 
+/** How the children of a parent have ended. It is `unknown` while their records cannot be read yet. */
+export type ChildrenVerdict = 'succeeded' | 'unknown' | { readonly error: string }
+
 /** What a `ChannelLog`, here `C`, needs of its topic part. */
 export interface ChannelHost<C> {
   readonly name: TopicName
@@ -44,6 +49,8 @@ export interface ChannelHost<C> {
   readonly moves: Moves
   readonly pins: Set<Pin>
   readonly intake: {
+    /** Undefined without `track_ids`. */
+    readonly tracked: object | undefined
     idOf(sequence: number): string
     childRetriesOf(parent: number, channel: ChannelName): ChildRetries | undefined
   }
@@ -91,6 +98,8 @@ export interface ChannelHost<C> {
   recordLog(channel: C): RecordLog | undefined
   /** Cancels a message whose run was told to stop and has ended, if the message is still pending. */
   cancelStopped(channel: C, sequence: number): void
+  /** Reads how some children have ended in a channel. None may be pending. @throws if a read fails. */
+  judgeChildren(channel: C, children: Children): Steps<ChildrenVerdict>
   readonly logger: Logger
 }
 

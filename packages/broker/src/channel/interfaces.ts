@@ -46,7 +46,9 @@ export interface ChannelView {
     interruptionsOf(sequence: number): number
     subscriberIdOf(sequence: number): number
     readonly runs: Pick<Runs, 'progressOf' | 'stopped'> | undefined
-    readonly completions: { has(sequence: number): boolean } | undefined
+    readonly completions:
+      | { has(sequence: number): boolean; lastRetryOf(sequence: number): number }
+      | undefined
     readonly lastErrors: { get(sequence: number, attempts: number): string | undefined } | undefined
   }
 }

@@ -96,6 +96,8 @@ export interface RunWatcher {
 /** Releases the jobs that wait for their children. */
 export interface ParentWatcher {
   add(parent: number): void
+  /** Whether the parent's children are known to have succeeded. */
+  mayRun(parent: number): boolean
   ended(sequence: number): void
   someEnded(): void
 }
@@ -135,7 +137,7 @@ export class Messages {
   unsavedResponses: UnsavedResponses | undefined
   /** Undefined unless a replacement waits for a message in flight. */
   replacedRuns: RunWatcher | undefined
-  /** Undefined unless a parent waits for its children. */
+  /** Undefined unless a parent waits for its children, or has waited and is still pending. */
   families: ParentWatcher | undefined
   /** Creates {@link families}. */
   openFamilies: (() => ParentWatcher) | undefined
@@ -143,7 +145,7 @@ export class Messages {
   runs: Runs | undefined
   /** Undefined unless a message is watched. */
   watches: Watches | undefined
-  /** Undefined until a lease is finished. */
+  /** Undefined until a lease or a job is finished, or a dead job is returned. */
   completions: Completions | undefined
   /** Undefined until a lease fails with an error. */
   lastErrors: LastErrors | undefined

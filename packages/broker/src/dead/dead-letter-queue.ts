@@ -20,7 +20,7 @@ import type { Topic } from '../topic/topic.ts'
 import { readMessage } from '../channel/dead/format.ts'
 import { deadIdOf, type DeadLetterSelector, DeadLetterFilter } from '../peek/filter.ts'
 import { type Dropped, OneDeadLetter, type Retried } from './one-dead-letter.ts'
-import { isIdTaken, ReturnTargets } from './return-targets.ts'
+import { isIdTaken, noteRetry, ReturnTargets } from './return-targets.ts'
 import { SupersededFamilies } from './superseded-families.ts'
 
 /** How many dead letters are processed per step. */
@@ -57,6 +57,8 @@ interface Claimed {
 
 /** The message of a dead letter, published again. */
 interface Returned {
+  /** The id that the message had when it died. */
+  readonly deadId: string
   /** The log that has the message; undefined if it was routed to a partition's leader. */
   readonly part: TopicPart | undefined
   readonly letter: Claimed
@@ -211,14 +213,15 @@ export class DeadLetterQueue {
         idTaken += 1
         return 'passed'
       }
-      const part = targets.partFor(letter.dead, deadIdOf(bytes, start, hasHeaders))
+      const deadId = deadIdOf(bytes, start, hasHeaders) ?? ''
+      const part = targets.partFor(letter.dead, deadId)
       const { intake } = part ?? targets.publisherFor(message)
       if (full.has(intake)) return false
       try {
         // For a routed message the partition's leader checks this.
         if (part !== undefined) checkRoomToReturn(part, channel, message.bytes.length)
         const sequence = intake.publishFor(channel, message.bytes, message.hasHeaders, true)
-        unconfirmed.push({ letter, intake, sequence, part })
+        unconfirmed.push({ letter, intake, sequence, part, deadId })
         takenBytes += frameBytesAt(bytes, start)
       } catch (error) {
         if (!(error instanceof PublishFailure)) throw error
@@ -232,13 +235,14 @@ export class DeadLetterQueue {
     const confirm = async (): Promise<void> => {
       const last = new Map(unconfirmed.map((one) => [one.intake, one]))
       await Promise.all(Array.from(last.values(), settled))
-      for (const { letter, intake, sequence, part } of unconfirmed.splice(0)) {
+      for (const { letter, intake, sequence, part, deadId } of unconfirmed.splice(0)) {
         const outcome = intake.outcomeOf(sequence, sequence + 1)
         if (outcome instanceof PublishFailure) refused(intake, outcome)
         if (outcome !== 'acknowledged') continue
         stored.push(letter)
         // A routed message is acknowledged only once it is replicated.
         if (part !== undefined) letter.dead.moves.add(letter.sequence, part.log, sequence)
+        if (part !== undefined) noteRetry(part, channel, deadId, sequence)
       }
       confirmedBytes = takenBytes
     }

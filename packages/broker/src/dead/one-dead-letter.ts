@@ -18,7 +18,7 @@ import type { TopicPart } from '../topic/part.ts'
 import { isSufficient, recordChange } from '../topic/part/recording.ts'
 import { type FirstAttempt, firstAttemptOf } from '../topic/repeats.ts'
 import type { Topic } from '../topic/topic.ts'
-import { isIdTaken, ReturnTargets } from './return-targets.ts'
+import { isIdTaken, noteRetry, ReturnTargets } from './return-targets.ts'
 import type { SupersededFamilies } from './superseded-families.ts'
 
 /** How many dead letters with one id are read and dropped at a time. */
@@ -90,6 +90,7 @@ export class OneDeadLetter {
         await Promise.all([whenStored(intake, sequence, sequence + 1), recorded])
         // A routed message is acknowledged only once it is replicated.
         if (part !== undefined) letter.part.moves.add(letter.sequence, part.log, sequence)
+        if (part !== undefined) noteRetry(part, channel, messageId, sequence)
       } catch (error) {
         const drops = topic.settings.forChannel(channel).whenFull !== 'refuse'
         if (drops && error instanceof TopicFull) return { outcome: 'full', messageId }

@@ -60,3 +60,19 @@ export function isIdTaken(
     ({ intake }) => intake.tracked?.pending.isTakenIn(channel, bytes, headers, body) === true,
   )
 }
+
+/**
+ * With `track_ids`, lets a lookup by publish id follow a dead job to its retry, also once that has ended.
+ *
+ * @param deadId the id that the message had when it died.
+ * @param retry the returned message, which must be stored.
+ */
+export function noteRetry(
+  part: TopicPart,
+  channel: ChannelName,
+  deadId: string,
+  retry: number,
+): void {
+  const dead = part.intake.tracked && sequenceOf(part, deadId)
+  if (dead !== undefined && dead < retry) part.channels.get(channel)?.admin.noteRetry(dead, retry)
+}

@@ -3,9 +3,17 @@
 // So every channel that receives the parent learns of its children without reading a header, and a
 // release that knows no children never runs the parent too early. See docs/dev/children.md.
 
-import { CHILDREN_HEADER, HeaderFinder, HEADERS_LENGTH_BYTES, MAX_CHILDREN } from '@tsq/protocol'
+import {
+  ALLOW_FAILED_CHILDREN_HEADER,
+  CHILDREN_HEADER,
+  HeaderFinder,
+  HEADERS_LENGTH_BYTES,
+  MAX_CHILDREN,
+  parseFamilyLink,
+} from '@tsq/protocol'
 
 const CHILDREN = new HeaderFinder(CHILDREN_HEADER, { isRare: true })
+const ALLOW_FAILED = new HeaderFinder(ALLOW_FAILED_CHILDREN_HEADER, { isRare: true })
 
 /** The due time of a parent without children, in Unix ms. It is part of the format on disk. */
 export const PARENT_DUE_MS = 2 ** 47
@@ -29,4 +37,23 @@ export function isParentTime(timeMs: number): boolean {
 export function isParent(message: Buffer): boolean {
   const body = HEADERS_LENGTH_BYTES + message.readUInt16BE(0)
   return CHILDREN.find(message, HEADERS_LENGTH_BYTES, body)
+}
+
+/** The children of one parent: the message id of the first, and their number. */
+export interface Children {
+  readonly id: string
+  readonly count: number
+}
+
+/**
+ * The children that must have succeeded before the message at `start` may run. It has headers.
+ * Undefined unless it is a parent, and also for a parent that allows failed children.
+ */
+export function requiredChildrenAt(frames: Buffer, start: number): Children | undefined {
+  if (!CHILDREN.findInFrame(frames, start)) return undefined
+  const isAllowed =
+    ALLOW_FAILED.findInFrame(frames, start) &&
+    frames.toString('latin1', ALLOW_FAILED.start, ALLOW_FAILED.end) === 'true'
+  if (isAllowed) return undefined
+  return parseFamilyLink(frames.toString('latin1', CHILDREN.start, CHILDREN.end))
 }

@@ -88,6 +88,10 @@ export class Watcher implements Host {
     this.#part.cancelStopped(channel, sequence)
   }
 
+  judgeChildren(...given: Parameters<Host['judgeChildren']>): ReturnType<Host['judgeChildren']> {
+    return this.#part.judgeChildren(...given)
+  }
+
   recordLog(channel: ChannelLog): ReturnType<Host['recordLog']> {
     return this.#part.recordLog(channel)
   }

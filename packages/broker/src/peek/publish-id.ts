@@ -65,6 +65,17 @@ function recentIn({ intake }: TopicPart, id: Buffer): readonly number[] {
   return recent > 0 ? [recent] : []
 }
 
+/** The id of the last retry that a channel remembers of a dead message, or else `id` itself. */
+export function lastRetryOf(topic: Topic, channel: ChannelName, id: string): string {
+  for (const part of topic.parts) {
+    const sequence = checkedSequenceOf(part, id)
+    if (sequence === undefined) continue
+    const last = part.channels.get(channel)?.view().messages.completions?.lastRetryOf(sequence)
+    return last === undefined || last === sequence ? id : messageIdOf(part, last)
+  }
+  return id
+}
+
 /** A copy of a message; undefined if it is no longer stored. @throws if a read fails. */
 export function readContent(
   topic: Topic,

@@ -44,7 +44,10 @@ import { frozenFailure } from '../publishing/appender.ts'
 import { LogSchedules } from '../schedules/log-schedules.ts'
 import { type ConversionMark, SCHEDULES_FORMAT } from '../storage/stored-state.ts'
 import { AppliedSettings } from './part/applied-settings.ts'
+import type { ChildrenVerdict } from '../channel/host.ts'
+import type { Children } from '../log/parents.ts'
 import { cancelStopped } from './part/cancellation.ts'
+import { judgeChildren } from './part/failed-children.ts'
 import { PartChannels, type PartOwner } from './part/channels.ts'
 import {
   flushRecords,
@@ -438,6 +441,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   cancelStopped(channel: ChannelLog, sequence: number): void {
     cancelStopped(this, channel, sequence).catch((error: unknown) => this.#host.onDefect(error))
+  }
+
+  judgeChildren(channel: ChannelLog, children: Children): Steps<ChildrenVerdict> {
+    return judgeChildren(this, this.#host, channel, children, this.#applied.dedupeBy)
   }
 
   /** See {@link flushRecords}. */

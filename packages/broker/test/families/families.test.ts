@@ -3,6 +3,7 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
+import { deadTopicName } from '../../src/base/dead-letter-names.ts'
 import { PublishFailure } from '../../src/log/outcomes.ts'
 import { cancel, promote } from '../dedupe/jobs.ts'
 import { assertCountsAddUp, MemoryBroker } from '../support/memory-broker.ts'
@@ -30,6 +31,7 @@ test('a parent is delivered once its last child has ended, in whatever order the
   assert.deepEqual(JSON.parse(parent.headers!), { '##id': 'p', ...links })
   assert.deepEqual(JSON.parse(a!.headers!), { '##parent': 'p', '##child': `${parent.id}/3` })
   assert.deepEqual(consumer.finishAll(), ['p'])
+  broker.run()
   assertCountsAddUp(broker)
   assert.equal(broker.c.own.families, undefined)
 })
@@ -199,5 +201,32 @@ test('a parent also waits for the retry of a dead child, after a kill too', () =
       one.advance(1_000)
       assert.deepEqual(worker.finishAll(), [body])
     }
+  }
+})
+
+test('no kill lets the parent of a dead child run, not even before its own dead letter is stored', () => {
+  const broker = familyBroker({ max_attempts: 1, keep_finished: '1h', keep_results: true })
+  addFamily(broker, 'p', ['a', 'b'])
+  const consumer = broker.consume('c')
+  broker.run()
+  const [a, b] = consumer.take()
+  consumer.requeue(a!, 0)
+  broker.pass(2_000)
+  const before = broker.afterKill()
+  assert.deepEqual(workOff(before), ['b'])
+  // The parent's dead letter cannot be written, so the checkpoint lists the parent as waiting.
+  const dead = deadTopicName(broker.t.name, broker.c.name)!
+  const { intake } = broker.topic(dead).own
+  intake.publishDeadLetter = () => {
+    throw new PublishFailure('other', 'refused')
+  }
+  consumer.finish(b!)
+  broker.pass(2_000)
+  assert.equal(broker.c.own.pendingCount, 1)
+  const after = broker.afterKill()
+  assert.deepEqual(workOff(after), [])
+  for (const one of [before, after]) {
+    assert.equal(one.topic(dead).own.kept!.count, 2)
+    assert.equal(one.c.own.pendingCount, 0)
   }
 })

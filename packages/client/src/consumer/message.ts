@@ -142,7 +142,7 @@ export class Message<Data = unknown> {
    */
   declare result?: HandlerResult
   /**
-   * Whether the handler of a cancelled job has returned a value, and so has done its work anyway.
+   * Whether the handler of a job has declared its work done, so that a cancellation comes too late.
    *
    * @internal
    */
@@ -471,7 +471,7 @@ export class Message<Data = unknown> {
     if (this.hasResponded || this.isAutoResponseDisabled) return
     // Send no FIN or REQ after an abort. The work is not done, and a response might hit the
     // message's next delivery.
-    if (this.watcher?.signal.aborted === true && this.hasCompleted !== true) {
+    if (this.watcher?.signal.aborted === true && !outrunsStop(this, error)) {
       this.drop()
     } else if (error === undefined) {
       this.finish()
@@ -653,4 +653,9 @@ export class Message<Data = unknown> {
   get isStale(): boolean {
     return this.timingSource.isClosed
   }
+}
+
+/** Whether a handler whose job was cancelled has declared its work done, and has then returned. */
+function outrunsStop({ hasCompleted, heldLease }: Message, error: Error | undefined): boolean {
+  return hasCompleted === true && error === undefined && heldLease?.stop !== undefined
 }

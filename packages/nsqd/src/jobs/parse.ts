@@ -2,6 +2,7 @@
 
 import { expectedWhere, parseWhere } from '@tsq/broker'
 import {
+  ALLOW_FAILED_CHILDREN_HEADER,
   isObject,
   isValidName,
   type JobCall,
@@ -91,6 +92,7 @@ const NEW_JOB = {
   ttl_ms: integer(0),
   // The operation checks each child.
   children: (value: unknown) => (Array.isArray(value) ? undefined : 'a list of jobs'),
+  allow_failed_children: boolean,
 }
 const BODIES = ['body', 'body_base64']
 
@@ -204,7 +206,20 @@ export function parseCall(given: unknown): JobCall | string {
   const isPage = given['op'] === 'list' || given['op'] === 'children'
   if (given['headers'] === true && given['max_bytes'] === undefined && !isPage)
     return 'headers needs max_bytes'
+  if (given['allow_failed_children'] !== undefined) return withFailedChildrenHeader(given)
   return given as unknown as JobCall
+}
+
+/** The option is stored as a header. In that form, a node of any release takes the call. */
+function withFailedChildrenHeader(given: Readonly<Record<string, unknown>>): JobCall | string {
+  const { allow_failed_children: isAllowed, ...call } = given
+  if (isAllowed === false) return call as unknown as JobCall
+  if (call['children'] === undefined) return 'allow_failed_children needs children'
+  const headers = ((call['headers_json'] ?? '{}') as string).replace(
+    /^\s*\{\s*(\})?/,
+    (_, end?: string) => `{"${ALLOW_FAILED_CHILDREN_HEADER}":"true"${end ?? ','}`,
+  )
+  return { ...call, headers_json: headers } as unknown as JobCall
 }
 
 /** Returns the request, or else what is wrong with it. Of its watches, only the keys are checked. */

@@ -42,8 +42,9 @@ export const JOB_ADVICE: Advice = {
   lifo: 'write priority, whose lowest value starts first',
   'parent dependsOn dependencies chord flow':
     'add the job that waits together with the others: add(data, { children: [{ name, data }] })',
-  'failParentOnFailure ignoreDependencyOnFailure removeDependencyOnFailure continueParentOnFailure':
-    'a parent runs once every child has ended, and job.children() shows which are dead',
+  failParentOnFailure: 'leave it out; a parent becomes dead if one of its children fails',
+  'ignoreDependencyOnFailure removeDependencyOnFailure continueParentOnFailure':
+    'give the parent allowFailedChildren: true, and job.children() shows which are dead',
   'headers metadata': "put such values in the job's data",
   'tx trx client db': 'write transaction',
 }
@@ -52,6 +53,7 @@ export const CHILD_ADVICE: Advice = {
   ...JOB_ADVICE,
   'id jobId taskId messageId idempotencyKey deduplication debounce singletonKey unique reuseId skipIfTaken replace':
     "nsqd names a child; the parent's id makes the whole add safe to repeat",
+  allowFailedChildren: 'give it to the parent',
   children: "a child has none; let the parent's handler add the next stage",
   'queueName queue': "a child is in its parent's queue",
   'opts options': "write a child's options beside its data: { data, name, attempts }",

@@ -137,6 +137,11 @@ export const JOB_CALLS = {
     hint: 'it resolves to all children, in their order',
   },
   updateProgress: { name: 'job.updateProgress', parameters: ['progress'] },
+  markCompleted: {
+    name: 'job.markCompleted',
+    parameters: [],
+    hint: 'return the result from the handler',
+  },
 } as const satisfies Record<string, Signature>
 
 export const JOB_API = {
@@ -147,6 +152,7 @@ export const JOB_API = {
     holdQueue: { inline: JOB_CALLS.holdQueue },
     children: { inline: JOB_CALLS.children },
     updateProgress: { inline: JOB_CALLS.updateProgress },
+    markCompleted: { inline: JOB_CALLS.markCompleted },
     toJSON: 'internal',
   },
   lacks: {

@@ -17,7 +17,7 @@ import { idsOf } from './ids.ts'
 import { latestOfEachId } from './reused-ids.ts'
 
 const group = 'Selection'
-const WHY = '"requeued", "rejected", "timed out", "connection lost" or "expired"'
+const WHY = '"requeued", "rejected", "timed out", "connection lost", "expired" or "child failed"'
 
 export const selectors = {
   where: withoutDefault(

@@ -160,5 +160,7 @@ export function stateOf({
     return `in flight with ${client} until ${due}${stopping ? ', stopping' : ''}`
   if (state === 'dead' && why !== undefined) return `dead (${why}, with ${client})`
   if (completed === true) return 'finished'
-  return state === 'finished' ? 'finished or removed; nsqd does not keep which' : state
+  return state === 'finished' || state === 'finished_or_removed'
+    ? 'finished or removed; nsqd does not keep which'
+    : state
 }

@@ -42,7 +42,9 @@ export function publishIdOf(id: string | undefined): string | undefined {
 }
 
 export function seenOf(job: FoundJob<Data>): Seen {
-  const { id, key, data, state, attempts, outcome, error, finished, result, progress } = job
+  const { id, key, data, state, attempts, outcome, finished, result, progress } = job
+  // The error of a parent names its failed child by a message id.
+  const error = job.error?.replace(/^child [0-9a-f]{16}/, 'child')
   const hasRecord = finished !== undefined
   const reports = {
     result,

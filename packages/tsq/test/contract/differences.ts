@@ -107,7 +107,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'After a restart or a failover',
-    what: 'Only a job that has become a dead letter still has the error of an earlier attempt. Without `keep_finished`, a finished job has the outcome `unknown`, and may lack its data',
+    what: 'Only a job that has become a dead letter still has the error of an earlier attempt. Without `keep_finished`, a finished job is `finished_or_removed`, and may lack its data',
     appliesTo: ({ hasFaults }) => hasFaults,
     mask: ({ found, listed, ...rest }) => ({
       ...rest,
@@ -127,10 +127,11 @@ function sorted(messages: readonly Seen[], { orderBy }: Script): Seen[] {
 
 function withoutMemory(seen: Seen): Seen {
   if (seen.state === 'dead') return seen
-  const isForgotten = seen.state === 'finished' && seen.hasRecord === false
+  const isForgotten = seen.state?.startsWith('finished') === true && seen.hasRecord === false
   return {
     ...seen,
     error: undefined,
+    ...(seen.state === 'finished_or_removed' && { state: 'finished' }),
     ...(isForgotten && { outcome: undefined, key: undefined, data: undefined }),
   }
 }

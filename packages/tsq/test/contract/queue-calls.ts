@@ -128,7 +128,8 @@ export class QueueCalls {
   #optionsOf(message: NewMessage): AddOptions {
     const { id, data, replace, reuseId } = message
     const children = message.children?.map((child) => ({ data: child.data, delay: delayOf(child) }))
-    return { id, key: this.#keyOf(data), delay: delayOf(message), replace, reuseId, children }
+    const family = children && { children, allowFailedChildren: data.n % 2 === 0 }
+    return { id, key: this.#keyOf(data), delay: delayOf(message), replace, reuseId, ...family }
   }
 
   async #work(queue: Queue<Data>, keepsRunning: boolean): Promise<Answer> {

@@ -51,7 +51,7 @@ test('findMessage follows a message through every state, in each channel', async
     /channel does not exist/,
   )
   fixture.consumer({ channel: 'mail' }).run(() => {})
-  await reaches('finished', undefined, 1)
+  await reaches('finished_or_removed', undefined, 1)
   await reaches('dead', 2)
 })
 
@@ -65,7 +65,7 @@ test('findMessage tells a cancelled message from its neighbours, and says when i
   const found = await Promise.all(ids.map((id) => admin.findMessage('orders', id!)))
   assert.deepEqual(
     found.map(({ channels }) => channels[0]!.state),
-    ['waiting', 'finished', 'waiting'],
+    ['waiting', 'finished_or_removed', 'waiting'],
   )
   await assert.rejects(admin.findMessage('orders', 'f'.repeat(16)), { code: 'MESSAGE_NOT_FOUND' })
   await assert.rejects(admin.findMessage('orders', '7'), { code: 'INVALID_ARGUMENT' })

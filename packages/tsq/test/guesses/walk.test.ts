@@ -52,7 +52,7 @@ const ALSO_TAKES: Readonly<Record<string, string>> = {
   'Outbox tracing': 'NaN',
   'Consumer onGiveUp': 'NaN',
   ...Object.fromEntries(
-    'backoffStrategy deadLetter discoveryFilter holdQueue inject onGiveUp onProgress onWait postpone updateProgress meta acceptsMember acceptsMerge isRestartOf ackPayload'
+    'backoffStrategy deadLetter discoveryFilter holdQueue inject markCompleted onGiveUp onProgress onWait postpone updateProgress meta acceptsMember acceptsMerge isRestartOf ackPayload'
       .split(' ')
       .map((name) => [name, 'a function']),
   ),

@@ -42,17 +42,17 @@ function familyOf(id: string, count = PAGES, text = '') {
     name: 'page',
     data: { page, text },
   }))
-  return { id, name: 'merge', children }
+  return { id, name: 'merge', children, allowFailedChildren: count > DEAD_PAGE }
 }
 
 /** Pages from `PAGES / 2` on wait for `opened`. */
-function work(queue: Queue, opened: Promise<void>): string[] {
+function work(queue: Queue, opened: Promise<void>, isTorn = () => true): string[] {
   const merges: string[] = []
   queue.work(
     {
       page: async ({ data }) => {
         const { page } = data as { page: number }
-        if (page === DEAD_PAGE) throw new Error('unreadable')
+        if (page === DEAD_PAGE && isTorn()) throw new Error('unreadable')
         if (page >= PAGES / 2) await opened
         return page
       },
@@ -116,6 +116,41 @@ for (const [name, kind] of Object.entries(SETUPS)) {
       open()
       for (const id of DOCS) assert.deepEqual(await resultOf(queue, id, process), mergedOf(), id)
       assert.deepEqual(merges.map(String).toSorted(), DOCS)
+    }))
+}
+
+for (const name of ['restarting', 'node-down', 'growing', 'partitioned']) {
+  test(`${name}: the parent of a dead child dies, and runs after that child's retry`, () =>
+    inSetup(SETUPS[name]!, async (queue, setup, process) => {
+      const docs = DOCS.slice(0, 4)
+      for (const [at, id] of docs.entries()) {
+        const transaction = at % 2 === 0 ? undefined : setup.outbox
+        await queue.add(id, { ...familyOf(id), allowFailedChildren: false, transaction })
+      }
+      await setup.relay()
+      let open!: () => void
+      let isTorn = true
+      const merges = work(queue, new Promise((resolve) => (open = resolve)), () => isTorn)
+      await process.loop.sleep(10_000)
+      if (SETUPS[name]!.grows) await grow(setup)
+      if (SETUPS[name]!.hasFaults) await restartNodes(setup)
+      open()
+      const reason = { reason: 'dead', message: /child \w+ is dead: Error: unreadable/ }
+      for (const id of docs) await assert.rejects(queue.result(id), reason)
+
+      // The retries of the parents are stored before the fault, and judged after it.
+      await queue.pause()
+      for (const id of docs) assert.equal(await queue.retry(id), 'retried')
+      if (SETUPS[name]!.hasFaults) await restartNodes(setup)
+      await queue.resume()
+      for (const id of docs) await assert.rejects(queue.result(id), reason)
+      assert.deepEqual(merges, [])
+
+      isTorn = false
+      using admin = new Admin(setup.admin)
+      await admin.returnDeadLetters('jobs', 'workers')
+      const whole = Array.from({ length: PAGES }, (_, page) => page)
+      for (const id of docs) assert.deepEqual(await queue.result(id), whole)
     }))
 }
 

@@ -29,7 +29,7 @@ function outcomeOf({ state, result, error }: EndedChild): unknown {
 
 test('a parent runs after its children, and reads the result or the error of each', async (t) => {
   const queue = (await setUp(t)).open(KEEPS)
-  const options = { id: 'doc', name: 'merge', children: pages(3) }
+  const options = { id: 'doc', name: 'merge', children: pages(3), allowFailedChildren: true }
   assert.deepEqual(await queue.add({}, options), { id: 'doc', status: 'added' })
   assert.deepEqual(await queue.add({}, options), { id: 'doc', status: 'duplicate' })
   const { state, due, children } = (await queue.find('doc'))!
@@ -118,7 +118,7 @@ test('a dead parent that is retried reads the same children, which do not run ag
 test('a parent that is retried together with its child waits for that child', async (t) => {
   const { open, reports } = await setUp(t)
   const queue = open(KEEPS)
-  await queue.add({}, { id: 'doc', name: 'merge', children: pages(1) })
+  await queue.add({}, { id: 'doc', name: 'merge', children: pages(1), allowFailedChildren: true })
   const { id } = (await queue.list({ name: 'page' })).jobs[0]!
   const postponed = gate()
   let isBroken = true
@@ -219,7 +219,7 @@ test('a count of records spares those that a waiting parent needs', async (t) =>
 test('a child whose result is too large or over a week old is lost, and not finished', async (t) => {
   const { open, broker } = await setUp(t)
   const queue = open(KEEPS)
-  await queue.add({}, { id: 'doc', name: 'merge', children: pages(2) })
+  await queue.add({}, { id: 'doc', name: 'merge', children: pages(2), allowFailedChildren: true })
   const seen: string[][] = []
   queue.work({
     page: ({ data }) => 'x'.repeat(data === 0 ? 1 : 1_100_000),
@@ -448,7 +448,7 @@ for (const dying of ['page', 'merge']) {
     const { open, broker } = await setUp(t)
     const queue = open({ ...KEEPS, keepFinished: '1m' })
     queue.work(({ name }) => (name === dying ? Promise.reject(new Error('down')) : 'done'))
-    await queue.add({}, { id: 'doc', name: 'merge', children: pages(1) })
+    await queue.add({}, { id: 'doc', name: 'merge', children: pages(1), allowFailedChildren: true })
     await Promise.allSettled([queue.result('doc')])
     await queue.result((await queue.add({}, { name: 'other' })).id)
     await broker.advance(600_000)
@@ -462,7 +462,13 @@ for (const dying of ['page', 'merge']) {
 test('a cancelled child has ended, and a replacement of the parent takes its place', async (t) => {
   const queue = (await setUp(t)).open(KEEPS)
   await queue.add('first', { id: 'doc', name: 'merge', children: pages(5) })
-  const second = { id: 'doc', name: 'merge', children: pages(2), replace: true }
+  const second = {
+    id: 'doc',
+    name: 'merge',
+    children: pages(2),
+    replace: true,
+    allowFailedChildren: true,
+  }
   assert.equal((await queue.add('second', second)).status, 'replaced')
   const { jobs } = await queue.list({ name: 'page' })
   assert.equal(jobs.length, 2)
@@ -511,6 +517,9 @@ test('what cannot hold is refused with the reason, and adds nothing', async (t) 
   const refusals = [
     [{ children, delay: '1s' }, /give the delay to the children/],
     [{ children: pages(10_001) }, /up to 10000 jobs/],
+    [{ allowFailedChildren: true }, /allowFailedChildren needs children/],
+    [{ children, allowFailedChildren: 'yes' }, /true or false/],
+    [{ children: [{ data: 1, allowFailedChildren: true }] }, /give it to the parent/],
     [{ children: [1] }, /each job as \{ data, name \}/],
     [{ children: [{ name: 'page' }] }, /data of a child cannot be undefined/],
     [{ children: [{ data: 1, id: 'x' }] }, /nsqd names a child/],

@@ -158,15 +158,70 @@ test('a finished job is reported as completed only if its handler has resolved',
     jobs.map((job) => [job?.state, job?.outcome]),
     [
       ['finished', 'completed'],
-      ['finished', 'unknown'],
+      ['finished_or_removed', 'unknown'],
       ['dead', undefined],
     ],
   )
-  for (const method of ['promote', 'retry', 'drop'] as const) {
+  for (const method of ['cancel', 'promote', 'retry', 'drop'] as const) {
     const results = [await queue[method]('good'), await queue[method]('evicted')]
     assert.deepEqual(results, ['finished', 'finished_or_removed'], method)
   }
 })
+
+for (const [how, settings] of Object.entries({
+  expired: { ttl: '1s' },
+  'discarded by a limit': { max_depth: 1, when_full: 'drop_oldest' },
+})) {
+  test(`a job that has never run is not finished for any call: ${how}`, async (t) => {
+    const { broker, open, admin } = await setUp(t)
+    const queue = open({ settings })
+    await queue.add(0, { id: 'never' })
+    await broker.advance(5_000)
+    await queue.add(0, { id: 'good' })
+    const runs: string[] = []
+    queue.work(({ id }) => runs.push(id))
+    await reaches(queue, 'good', 'finished')
+    const { channels } = await admin.findMessage('mail', { publishId: 'never' })
+    const answers = [
+      (await queue.find('never'))?.state,
+      (await queue.watch('never').next()).value?.state,
+      await queue.cancel('never'),
+      await queue.cancel('never', { running: true }),
+      await queue.update('never', { data: 1 }),
+      await queue.rerun('never'),
+      channels[0]?.state,
+    ]
+    assert.deepEqual([new Set(answers), runs], [new Set(['finished_or_removed']), ['good']])
+  })
+}
+
+test('the watcher of a job that is emptied away is not told that it has finished', async (t) => {
+  const { open, admin } = await setUp(t)
+  const queue = open({ keepFinished: '1h' })
+  await queue.add(0, { id: 'never' })
+  const states: string[] = []
+  for await (const { state } of queue.watch('never'))
+    if (states.push(state) === 1) await admin.emptyChannel('mail', 'workers')
+  assert.deepEqual(states, ['waiting', 'finished_or_removed'])
+})
+
+for (const leases of [true, false]) {
+  test(`a job is finished once its second retry from the dead has succeeded, with leases: ${leases}`, async (t) => {
+    const { open, admin } = await setUp(t)
+    const queue = open({ attempts: 1, leases })
+    let runs = 0
+    queue.work(() => ++runs === 3 || fail())
+    await queue.add(0, { id: 'a' })
+    await reaches(queue, 'a', 'dead')
+    await queue.retry('a')
+    await reaches(queue, 'a', 'dead')
+    await until(
+      'it is returned',
+      async () => (await admin.returnDeadLetters('mail', 'workers')).count === 1,
+    )
+    await reaches(queue, 'a', 'finished')
+  })
+}
 
 test('a discarded job does not get the outcome of an earlier job with its id', async (t) => {
   const { broker, open } = await setUp(t)

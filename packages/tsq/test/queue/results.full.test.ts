@@ -276,10 +276,25 @@ test('a stopped job whose handler completes is finished', async (t) => {
 })
 
 for (const keepResults of [true, false]) {
-  test(`a handler that returns a value after its signal has aborted has completed, with keepResults: ${keepResults}`, async (t) => {
+  test(`a handler that leaves its loop with a partial value is cancelled, with keepResults: ${keepResults}`, async (t) => {
     const { open } = await setUp(t)
     const queue = open({ keepResults, keepFinished: '1h' })
-    queue.work(({ signal }) => once(signal, 'abort').then(() => ({ committed: 7 })))
+    queue.work(({ signal }) => once(signal, 'abort').then(() => ({ rows: 7 })))
+    await queue.add(1, { id: 'a' })
+    await started(queue, 'a')
+    await queue.cancel('a', { running: true })
+    const { state, result } = (await all(queue.watch('a'))).at(-1)!
+    assert.deepEqual([state, result], ['cancelled', undefined])
+  })
+
+  test(`markCompleted finishes a job whose signal aborts, with keepResults: ${keepResults}`, async (t) => {
+    const { open } = await setUp(t)
+    const queue = open({ keepResults, keepFinished: '1h' })
+    queue.work(async ({ signal, markCompleted }) => {
+      markCompleted()
+      await once(signal, 'abort')
+      return { committed: 7 }
+    })
     await queue.add(1, { id: 'a' })
     await started(queue, 'a')
     await queue.cancel('a', { running: true })
@@ -315,13 +330,14 @@ for (const [orderBy, key, returned] of [
     const queue = open<number>({ ...KEPT, orderBy })
     const [aborted, mayEnd] = [gate(), gate()]
     const steps: string[] = []
-    const handle = async ({ data, signal }: Job<number>) => {
+    const handle = async ({ data, signal, markCompleted }: Job<number>) => {
       steps.push(`start ${data}`)
       if (data > 1) return data
       await once(signal, 'abort')
       aborted.open()
       await mayEnd.opened
       steps.push('end 1')
+      if (returned !== undefined) markCompleted()
       return returned
     }
     queue.work(handle, { concurrency: 2 })

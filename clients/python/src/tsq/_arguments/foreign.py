@@ -81,6 +81,7 @@ _OPTIONS = [
     _Option("priority", "at_front lifo urgent", "an integer, of which the lowest runs first", _JOB),
     _Option("replace", "overwrite upsert debounce replace_existing", 'True or "after"', _JOB),
     _Option("children", "subtasks", "a list of NewJob, for which the job waits", _JOB),
+    _Option("allow_failed_children", "ignore_dependency_on_failure", "True, with children", _JOB),
     _Option("reuse_id", "reuse reusable_id", "True, together with an id", _JOB),
     _Option("skip_if_taken", "skip_if_exists skip_existing", "True, together with an id", _JOB),
     _Option(

@@ -33,6 +33,7 @@ _OPTION_FOR = {
     "##max_run_time": "max_run_time",
     "##reuse": "reuse_id",
     SKIP_HEADER: "skip_if_taken",
+    "##allow_failed_children": "allow_failed_children",
 }
 _WITHOUT_EFFECT = ("##id", "##once", "##due")
 _MARKS_OF_RECEIVED = frozenset(["##id", "##defer", "##trace_id"])
@@ -111,6 +112,13 @@ def outgoing(job: NewJob, body: bytes) -> Outgoing:
     if job.skip_if_taken is not False:
         _check_skip(job)
         headers[SKIP_HEADER] = "true"
+    if job.allow_failed_children is not False:
+        if job.allow_failed_children is not True:
+            given = describe(job.allow_failed_children)
+            raise TypeError(f"allow_failed_children must be True or False, not {given}")
+        if job.children is None:
+            raise ValueError("allow_failed_children needs children")
+        headers["##allow_failed_children"] = "true"
     delay = run_time = None
     if isinstance(job.delay, datetime):
         if delay := seconds_until(job.delay, "delay"):

@@ -276,6 +276,8 @@ class _Child:
         run.enter_task()
 
         def cancel_if_lost() -> None:
+            if run.has_outrun_cancellation:
+                return
             if run.is_lost and not run.has_seen_loss and run.task and run.task.cancel():
                 run.has_seen_loss = True
 
@@ -327,7 +329,7 @@ class _Child:
 def _unblock(run: Run) -> None:
     """psycopg 2 waits in C, so the handler gets its exception only when the query has ended."""
     time.sleep(_REACTION_TIME)
-    if not run.has_seen_loss:
+    if not run.has_seen_loss and not run.has_outrun_cancellation:
         blocked = queries.busy_in_process()
         if not run.has_seen_loss:  # Otherwise these are the queries of its cleanup.
             queries.cancel(blocked)

@@ -85,6 +85,8 @@ class LoopRunner:
         task.add_done_callback(partial(self._report, lease))
 
         def cancel_if_lost() -> None:
+            if lease.run.has_outrun_cancellation:
+                return
             if lease.run.is_lost and not lease.run.has_seen_loss and task.cancel():
                 lease.run.has_seen_loss = True
 

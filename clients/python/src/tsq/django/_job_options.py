@@ -11,6 +11,7 @@ from ._children import checked_children
 from ._tasks import Task
 
 NAMES = (
+    "allow_failed_children",
     "attempts",
     "children",
     "enqueue_timeout",
@@ -57,9 +58,9 @@ def job_options(task: Any = None, /, **options: Any) -> Any:
     """Return a copy of a task with options of `Queue.add`. Without a task, this is a decorator.
 
     The options are `attempts`, `retry`, `max_run_time`, `id`, `key`, `replace`, `reuse_id`,
-    `skip_if_taken`, `headers`, `children` and `enqueue_timeout`. With `replace=True`, a task whose
-    id is running runs after that one. With `children=[child(task, ...)]`, it runs once those tasks
-    have ended.
+    `skip_if_taken`, `headers`, `children`, `allow_failed_children` and `enqueue_timeout`. With
+    `replace=True`, a task whose id is running runs after that one. With
+    `children=[child(task, ...)]`, it runs once those tasks have succeeded.
     """
     _refuse_unknown(options, NAMES, "job_options")
     if options.get("children") is not None:

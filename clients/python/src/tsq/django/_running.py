@@ -33,7 +33,7 @@ _job: ContextVar[Job] = ContextVar("tsq_job")
 
 
 def current_job() -> Job:
-    """The job of the running task, with `stopping`, `lease_lost` and `update_progress`.
+    """The job of the running task, with `stopping`, `cancelled`, `update_progress` and more.
 
     Outside a worker, as with `ImmediateBackend`, it is an empty job that is never told to stop.
     """
@@ -107,7 +107,7 @@ def run_task(backend: Any, job: Job, queue: str | None) -> None:
             _finish_as_failed(backend, result, job, error)
         raise
     else:
-        if value is None and job._notices.is_cancelled and job._notices.has_seen_loss:
+        if job._notices.is_cancelled and job._notices.may_be_half_done:
             cancellation = ResultError(job.id, "cancelled", "the job was cancelled")
             _finish_as_failed(backend, result, job, cancellation)
             return

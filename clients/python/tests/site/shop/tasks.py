@@ -195,10 +195,12 @@ def answer(value):
     if value == "sleep":
         current_job().update_progress("asleep")
         time.sleep(60)
-    if value == "commit":
+    if value in ("commit", "partial"):
         with suppress(KeyboardInterrupt):
             current_job().update_progress("committing")
             time.sleep(60)
+    if value == "commit":
+        current_job().mark_completed()
     return value
 
 

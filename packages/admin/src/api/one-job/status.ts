@@ -23,10 +23,11 @@ const STATES: Readonly<Record<JobState, MessageInChannel['state']>> = {
   running: 'in_flight',
   dead: 'dead',
   finished: 'finished',
-  cancelled: 'finished',
-  replaced: 'finished',
-  expired: 'finished',
-  dropped: 'finished',
+  finished_or_removed: 'finished_or_removed',
+  cancelled: 'finished_or_removed',
+  replaced: 'finished_or_removed',
+  expired: 'finished_or_removed',
+  dropped: 'finished_or_removed',
 }
 
 /**
@@ -84,11 +85,11 @@ function inChannel(job: JobView, channel: string): JobInChannel {
 }
 
 function recordOf(job: JobView): FinishedRecord | undefined {
-  const { state, outcome = 'unknown', repeat } = job
+  const { state, outcome, repeat } = job
   const finished = isoOf(job.finished)
   if (finished === undefined) return undefined
   return {
-    outcome: state === 'finished' ? outcome : (state as FinishedRecord['outcome']),
+    outcome: outcome ?? (state as FinishedRecord['outcome']),
     added: isoOf(job.added) ?? finished,
     started: isoOf(job.started),
     finished,

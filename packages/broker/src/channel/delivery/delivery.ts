@@ -391,6 +391,8 @@ export class Delivery {
       hasHeaders,
       frames.dueMs,
     )
+    // The parent leaves its lane as a delivered message does, since it will come back.
+    if (verdict === 'await children') index.take(sequence)
     if (verdict !== 'deliver' && this.#screening.roomTo(verdict) === 0) return false
     if (!this.#admit(sequence, subscriber, verdict)) return true
     this.#copy(sequence, subscriber, bytes, offset, hasHeaders)

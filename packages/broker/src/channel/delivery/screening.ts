@@ -2,7 +2,9 @@
 
 import { frameBytesAt } from '@tsq/protocol'
 
+import { isParentTime, PARENT_DUE_MS, requiredChildrenAt } from '../../log/parents.ts'
 import type { Clock } from '../../time/clock.ts'
+import { WAITING } from '../../window/cells.ts'
 import type { Subscriber } from '../consumers/subscriber.ts'
 import type { ChannelState } from '../state.ts'
 import { type Expiry, isOver, MAX_PASSES } from './expiry.ts'
@@ -11,9 +13,10 @@ import { MAX_SLICE_BYTES } from './fresh-frames.ts'
 /**
  * What happens to a message whose turn has come. `skip`: sampling drops the message. `expire`: the
  * message is dropped or dead-lettered, according to `when_expired`. `filter`: the message does not
- * match the channel's filter.
+ * match the channel's filter. `await children`: the message is a parent, and goes back to waiting
+ * until its children are known to have succeeded.
  */
-export type ScreeningResult = 'deliver' | 'skip' | 'expire' | 'filter'
+export type ScreeningResult = 'deliver' | 'skip' | 'expire' | 'filter' | 'await children'
 type Rejection = Exclude<ScreeningResult, 'deliver'>
 
 /**
@@ -103,7 +106,24 @@ export class Screening {
     if (filter?.rejects(sequence, bytes, offset, hasHeaders, dueMs) === true) return 'filter'
     this.#nowMs = 0
     const verdict = this.#judge(bytes, offset, hasHeaders, dueMs)
-    return verdict === 'deliver' ? this.sample(subscriber) : verdict
+    if (verdict !== 'deliver') return verdict
+    // The retry or rerun of a parent is for a single channel, which a negative due time marks.
+    const mayBeParent = hasHeaders && (dueMs < 0 || isParentTime(dueMs))
+    if (mayBeParent && this.#isUnjudgedParent(sequence, bytes, offset)) return 'await children'
+    return this.sample(subscriber)
+  }
+
+  /** A verdict on a parent's children is not stored, so a restart asks for it again. */
+  #isUnjudgedParent(sequence: number, bytes: Buffer, offset: number): boolean {
+    if (this.#state.messages.families?.mayRun(sequence) === true) return false
+    return requiredChildrenAt(bytes, offset) !== undefined
+  }
+
+  #awaitChildren(parent: number): void {
+    const { window, messages } = this.#state
+    if (window.stateOf(parent) !== WAITING) messages.move(parent, WAITING)
+    messages.order?.returned(parent)
+    messages.defer(parent, PARENT_DUE_MS)
   }
 
   /**
@@ -117,6 +137,7 @@ export class Screening {
   /** Removes a message that is held, or has been taken from the redelivery queue. */
   reject(sequence: number, rejection: Rejection): void {
     if (rejection === 'expire') this.#expiry.expire(sequence)
+    else if (rejection === 'await children') this.#awaitChildren(sequence)
     else this.#state.messages.settle(sequence, rejection === 'filter' ? 'filtered' : 'dropped')
     if (rejection === 'skip') this.#state.counts.sampled += 1
     if (rejection === 'filter') this.#state.messages.filterHistory?.addRemoved(sequence)

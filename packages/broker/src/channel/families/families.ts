@@ -3,19 +3,32 @@
 import type { ChildCounts } from '@tsq/protocol'
 
 import { isDefect } from '../../base/assert.ts'
-import { childCountOf, isParentTime } from '../../log/parents.ts'
+import type { Steps } from '../../base/steps.ts'
+import { childCountOf, type Children, isParentTime, requiredChildrenAt } from '../../log/parents.ts'
+import { findOne } from '../../log/reading/log-reader.ts'
 import type { Clock } from '../../time/clock.ts'
 import { DEFERRED, SETTLED } from '../../window/cells.ts'
 import type { WindowView } from '../../window/window.ts'
+import type { ChildRetries, ChildrenVerdict } from '../host.ts'
 import { isWaiting } from '../operations/dropping.ts'
 import type { ChannelState } from '../state.ts'
 
-/** The pause before the number of a parent's children is read again. */
+/** The pause before a read that has failed is tried again. */
 const REREAD_MS = 4_000
+/** How many steps of verdicts are taken per turn. */
+const MAX_STEPS = 32
+
+interface FamiliesHost {
+  childRetriesOf(parent: number): ChildRetries | undefined
+  judge(children: Children): Steps<ChildrenVerdict>
+  deadLetter(parent: number, error: string): void
+}
 
 interface Family {
   readonly parent: number
+  /** It equals `parent` for a retry or a rerun, before which no children lie. */
   readonly first: number
+  readonly total: number
   /** The children below this one have ended. */
   next: number
   /** The dead children that were retried. Each is a new message, which follows the parent in the log. */
@@ -28,8 +41,9 @@ export function waitsForChildren(window: WindowView, sequence: number): boolean 
 }
 
 /**
- * The parents that wait in one channel. A parent comes due once none of its children is pending, which
- * the window tells. So nothing here is saved, and no crash can leave it wrong.
+ * The parents that wait in one channel. Once none of a parent's children is pending, which the window
+ * tells, their records decide whether the parent comes due or dies. So nothing here is saved, and no
+ * crash can leave it wrong.
  * See docs/dev/children.md#waiting.
  */
 export class Families {
@@ -42,18 +56,24 @@ export class Families {
   #unread: number[] = []
   readonly #changed = new Set<Family>()
   readonly #withReturned = new Set<Family>()
+  /** The families whose children have all ended, each with the rest of the work on its verdict. */
+  readonly #judging = new Map<Family, Steps<ChildrenVerdict>>()
+  /** The pending parents whose children have succeeded. */
+  readonly #cleared = new Set<number>()
   #hasUnnamedEnds = false
   #isRereadDue = false
   readonly #state: ChannelState
   readonly #clock: Clock
+  readonly #host: FamiliesHost
 
-  constructor(state: ChannelState, clock: Clock) {
+  constructor(state: ChannelState, clock: Clock, host: FamiliesHost) {
+    this.#host = host
     this.#state = state
     this.#clock = clock
   }
 
   get isEmpty(): boolean {
-    return this.#byParent.size === 0 && this.#unread.length === 0
+    return this.#byParent.size === 0 && this.#unread.length === 0 && this.#cleared.size === 0
   }
 
   /** How many parents wait. */
@@ -68,13 +88,21 @@ export class Families {
     this.#state.wakeups.requestTurn()
   }
 
-  /** Makes a parent that still waits also wait for the retry of a dead child. @throws if a read fails. */
+  mayRun(parent: number): boolean {
+    return this.#cleared.has(parent)
+  }
+
+  /** Makes a parent that has not started also wait for the retry of a dead child. @throws if a read fails. */
   addReturned(parent: number, sequence: number): void {
+    // The child names only its parent's first message, so any verdict on a later run may be outdated.
+    this.#cleared.clear()
+    for (const family of this.#judging.keys()) this.#changed.add(family)
+    this.#judging.clear()
+    this.#state.wakeups.requestTurn()
     const family = this.#familyOf(parent)
     if (family === undefined || family.returned?.includes(sequence) === true) return
     ;(family.returned ??= []).push(sequence)
     this.#withReturned.add(family)
-    this.#state.wakeups.requestTurn()
   }
 
   /** Called in the middle of a change of state, so the work is left to {@link release}. */
@@ -83,7 +111,8 @@ export class Families {
     const isMember = family !== undefined && sequence >= family.first
     if (isMember && sequence === family.parent) this.#forget(family)
     else if (isMember) this.#changed.add(family)
-    if (isMember || this.#withReturned.size > 0) this.#state.wakeups.requestTurn()
+    const wasCleared = this.#cleared.delete(sequence)
+    if (isMember || wasCleared || this.#withReturned.size > 0) this.#state.wakeups.requestTurn()
   }
 
   /** Called when messages at the cursor were discarded that only a count names. */
@@ -96,7 +125,7 @@ export class Families {
   countsOf(parent: number): ChildCounts | undefined {
     const family = this.#familyOf(parent)
     if (family === undefined) return undefined
-    const total = parent - family.first
+    const { total } = family
     return { total, ended: Math.max(total - this.pendingOf(parent).length, 0) }
   }
 
@@ -106,13 +135,12 @@ export class Families {
     const pending: number[] = []
     if (family === undefined) return pending
     for (let at = family.next; at < parent; at++) if (this.#isPending(at)) pending.push(at)
-    for (const one of family.returned ?? []) if (this.#isPending(one)) pending.push(one)
-    return pending
+    return [...pending, ...(this.#host.childRetriesOf(parent)?.pending ?? [])]
   }
 
   /**
-   * Lets the parents come due whose children have all ended. Must be called in each turn, once the
-   * scan for deferred messages is complete.
+   * Lets the parents come due or die whose children have all ended. Must be called in each turn, once
+   * the scan for deferred messages is complete.
    */
   release(): void {
     if (this.#unread.length > 0) this.#tryReading()
@@ -130,17 +158,64 @@ export class Families {
       if (at > this.#oldest && family.first >= end) break
       if (!this.#isPending(family.next) || family.first < end) changed.add(family)
     }
-    if (changed.size === 0) return
     for (const family of changed) {
-      if (!this.#hasEnded(family)) {
-        messages.watches?.changed(family.parent)
+      if (this.#judging.has(family)) continue
+      if (this.#hasEnded(family)) this.#judging.set(family, this.#judge(family.parent))
+      else messages.watches?.changed(family.parent)
+    }
+    if (changed.size > 0) changed.clear()
+    if (this.#judging.size > 0 && !this.#isRereadDue) this.#continueJudging()
+  }
+
+  *#judge(parent: number): Steps<ChildrenVerdict> {
+    // The filter skips such a parent once it is due, so it must not become a dead letter.
+    if (this.#state.messages.filter?.excludes(parent) === true) return 'succeeded'
+    const children = this.#requiredChildrenOf(parent)
+    return children === undefined ? 'succeeded' : yield* this.#host.judge(children)
+  }
+
+  /** @throws if a read fails. */
+  #requiredChildrenOf(parent: number): Children | undefined {
+    const found = findOne(this.#state.log, parent)
+    if (found.kind === 'gap' && found.error !== undefined) throw found.error
+    if (found.kind === 'gap' || !found.hasHeaders) return undefined
+    return requiredChildrenAt(found.bytes, found.start)
+  }
+
+  #continueJudging(): void {
+    let stepsLeft = MAX_STEPS
+    for (const [family, steps] of this.#judging) {
+      if (stepsLeft-- === 0) break
+      const verdict = this.#step(steps)
+      if (verdict === undefined) continue
+      const { parent } = family
+      if (verdict === 'unknown') {
+        this.#judging.set(family, this.#judge(parent))
+        this.#readLater()
         continue
       }
       this.#forget(family)
-      messages.defer(family.parent, this.#clock.now())
+      if (verdict === 'succeeded') {
+        this.#cleared.add(parent)
+        this.#state.messages.defer(parent, this.#clock.now())
+      } else {
+        this.#host.deadLetter(parent, verdict.error)
+      }
     }
-    changed.clear()
     this.#state.times.endDelays(this.#clock.now())
+    if (this.#judging.size > 0 && !this.#isRereadDue) this.#state.wakeups.requestTurn()
+  }
+
+  /** Undefined while more steps are needed. The log reports its read errors itself. */
+  #step(steps: Steps<ChildrenVerdict>): ChildrenVerdict | undefined {
+    try {
+      const step = steps.next()
+      // A generator that has thrown a defect is done, and has no value.
+      return step.done === true ? (step.value ?? 'unknown') : undefined
+    } catch (error) {
+      if (isDefect(error)) throw error
+      return 'unknown'
+    }
   }
 
   #hasEnded(family: Family): boolean {
@@ -149,7 +224,13 @@ export class Families {
     while (returned.length > 0 && !this.#isPending(returned.at(-1)!)) returned.pop()
     if (returned.length > 0) return false
     this.#withReturned.delete(family)
-    return family.next === family.parent
+    if (family.next < family.parent) return false
+    // A parent that waits again was not told of the retries of its children.
+    const retries = this.#host.childRetriesOf(family.parent)
+    if (retries === undefined) return true
+    family.returned = [...retries.pending]
+    this.#withReturned.add(family)
+    return false
   }
 
   #isPending(sequence: number): boolean {
@@ -165,8 +246,9 @@ export class Families {
     this.#byParent.delete(family.parent)
     this.#changed.delete(family)
     this.#withReturned.delete(family)
+    this.#judging.delete(family)
     if (this.#parents.length <= 2 * this.#byParent.size) return
-    this.#parents = this.#parents.filter((one) => this.#byParent.has(one))
+    this.#parents = this.#parents.slice(this.#oldest).filter((one) => this.#byParent.has(one))
     this.#oldest = 0
   }
 
@@ -196,8 +278,10 @@ export class Families {
     for (; unread.length > 0; unread.pop()) {
       const parent = unread.at(-1)!
       if (!waitsForChildren(window, parent) || this.#byParent.has(parent)) continue
-      const first = parent - (childCountOf(log.dueMsOf(parent)) ?? 0)
-      const family = { parent, first, next: first, returned: undefined }
+      const count = childCountOf(log.dueMsOf(parent))
+      const first = parent - (count ?? 0)
+      const total = count ?? this.#requiredChildrenOf(parent)?.count ?? 0
+      const family = { parent, first, total, next: first, returned: undefined }
       const at = this.#indexFrom(parent)
       if (this.#parents[at] !== parent) this.#parents.splice(at, 0, parent)
       this.#byParent.set(parent, family)
@@ -211,12 +295,16 @@ export class Families {
       this.#read()
     } catch (error) {
       if (isDefect(error)) throw error
-      if (this.#isRereadDue) return
-      this.#isRereadDue = true
-      this.#clock.after(REREAD_MS, () => {
-        this.#isRereadDue = false
-        this.#state.wakeups.requestTurn()
-      })
+      this.#readLater()
     }
+  }
+
+  #readLater(): void {
+    if (this.#isRereadDue) return
+    this.#isRereadDue = true
+    this.#clock.after(REREAD_MS, () => {
+      this.#isRereadDue = false
+      this.#state.wakeups.requestTurn()
+    })
   }
 }

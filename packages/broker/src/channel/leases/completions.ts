@@ -1,4 +1,4 @@
-// Hot: runs for every lease that is finished.
+// Hot: runs for every lease that is finished, and with `track_ids` for every FIN.
 
 import { SequenceSet } from '../../window/sequence-set.ts'
 
@@ -6,12 +6,14 @@ import { SequenceSet } from '../../window/sequence-set.ts'
 export const KEPT_COMPLETIONS = 100_000
 
 /**
- * The latest messages that a worker has finished under a lease. A channel's window does not tell
+ * The latest messages that a worker has finished. A channel's window does not tell
  * them from those that were discarded. Nothing is stored, so only membership proves anything.
  */
 export class Completions {
   #current = new SequenceSet()
   #previous: SequenceSet | undefined
+  /** For the latest dead messages that were returned, the new message of each. */
+  readonly #retries = new Map<number, number>()
 
   add(sequence: number): void {
     this.#makeRoom()
@@ -34,6 +36,19 @@ export class Completions {
       this.#current = new SequenceSet()
     }
     return KEPT_COMPLETIONS - this.#current.count
+  }
+
+  addRetry(dead: number, retry: number): void {
+    this.#retries.set(dead, retry)
+    if (this.#retries.size > KEPT_COMPLETIONS)
+      this.#retries.delete(this.#retries.keys().next().value!)
+  }
+
+  /** The message itself, unless it has died and was returned. */
+  lastRetryOf(sequence: number): number {
+    let last = sequence
+    while (this.#retries.has(last)) last = this.#retries.get(last)!
+    return last
   }
 
   has(sequence: number): boolean {

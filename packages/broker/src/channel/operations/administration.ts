@@ -3,6 +3,7 @@ import type { ChannelHistory } from './channel-history.ts'
 import type { FoundFrame } from '../../log/reading/found-frame.ts'
 import type { Expiry } from '../delivery/expiry.ts'
 import type { ChildRetries } from '../host.ts'
+import { Completions } from '../leases/completions.ts'
 import type { Outcome } from '../messages.ts'
 import type { Backlog } from '../sizes/backlog.ts'
 import type { ChannelState } from '../state.ts'
@@ -137,6 +138,11 @@ export class Administration {
   returnUnstored(sequences: ReadonlySet<number>): number {
     this.#channel.checkpoints.markChanged()
     return this.#context.retries.returnUnstored(sequences)
+  }
+
+  /** Notes that a dead message was returned as the later message `retry`, which is stored. */
+  noteRetry(dead: number, retry: number): void {
+    ;(this.#state.messages.completions ??= new Completions()).addRetry(dead, retry)
   }
 
   // ---- Removing messages ----------------------------------------------------------------------------------------

@@ -1,7 +1,14 @@
 import type { ChannelValues } from '../../settings/table.ts'
 
 /** Why a message was dead-lettered. */
-export const FAILURES = ['requeued', 'timed out', 'connection lost', 'rejected', 'expired'] as const
+export const FAILURES = [
+  'requeued',
+  'timed out',
+  'connection lost',
+  'rejected',
+  'expired',
+  'child failed',
+] as const
 export type Failure = (typeof FAILURES)[number]
 
 export type RetryPolicy = Pick<ChannelValues, 'maxAttempts' | 'retry'>

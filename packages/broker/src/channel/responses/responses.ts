@@ -21,6 +21,7 @@ import { reportedAttempts } from './failures.ts'
 
 interface RespondingLog {
   readonly settings: ChannelValues
+  readonly tracksIds: boolean
   readonly channel: { readonly latency: LatencyWindow | undefined }
   readonly checkpoints: { markChanged(): void }
   ready(subscriber: Subscriber): void
@@ -78,6 +79,8 @@ export class Responses {
     if (isGivenUp) this.#counts.givenUp += 1
     const outcome = this.#messages.finish(sequence, subscriber, isGivenUp ? 'unknown' : 'completed')
     if (outcome !== 'done') return this.#finishConverted(subscriber, sequence)
+    if (this.#channelLog.tracksIds && !isGivenUp)
+      (this.#messages.completions ??= new Completions()).add(sequence)
     latency?.record(publishedAt)
     this.#responded(subscriber)
     return 'done'

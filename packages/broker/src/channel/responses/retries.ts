@@ -380,6 +380,12 @@ export class Retries<C extends RetryingLog> {
     if (this.#window.stateOf(sequence) === DEAD_LETTERING) this.#window.markExpired(sequence)
   }
 
+  /** Dead-letters a parent that waits for its children, without running it. */
+  childFailed(parent: number, error: string): void {
+    this.#messages.move(parent, WAITING)
+    this.#deadLetter(parent, 'child failed', undefined, { isRejected: true, error })
+  }
+
   #deadLetter(sequence: number, why: Failure, consumer: Owner | undefined, report?: Report): void {
     // A stopped run ends as a cancellation, also on its last attempt. The next turn removes it.
     if (why !== 'expired' && this.#messages.runs?.stopped.has(sequence) === true) {

@@ -335,8 +335,6 @@ export class Handlers {
           return undefined
         }
         if (left !== undefined) return left.then(slot.onResolved, slot.onRejected)
-        if (result !== undefined && slot.message?.heldLease?.stop !== undefined)
-          slot.message.hasCompleted = true
         this.#end(slot, false, undefined, true)
         return undefined
       },

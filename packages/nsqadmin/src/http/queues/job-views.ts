@@ -30,7 +30,8 @@ export function jobDetailOf(answer: AnswerOfNode, channel: string): JobDetail {
     node: answer.node,
     id,
     superseded: false,
-    state,
+    // The state names the list that has the job, and the outcome says how the job has ended.
+    state: state === 'finished_or_removed' ? 'finished' : state,
     publish_id: textOf(headers['##id']),
     outcome: record?.outcome ?? (completed && 'completed'),
     added: job.added,

@@ -23,6 +23,7 @@ const FAILURES = new Map([
   ['rejected', 'Its handler gave it up'],
   ['timed out', 'Its worker did not respond in time'],
   ['connection lost', 'Its worker lost the connection'],
+  ['child failed', 'One of its children failed, so it did not run'],
   ['expired', 'It expired before a worker finished it'],
 ])
 

@@ -4,6 +4,7 @@ import { filteredDetail } from '@tsq/daemon/error-codes'
 
 import { runSteps } from '../../jobs/eventually.ts'
 import type { JobHost } from '../../jobs/host.ts'
+import { provenStateOf } from '../../jobs/operations/job-view.ts'
 import { statusOf } from '../../jobs/operations/status.ts'
 import type { WithRawHeaders } from '../cluster/raw-headers.ts'
 import { notFound, targetOf } from '../jobs/adapting.ts'
@@ -35,7 +36,8 @@ export function messageRoute(host: Pick<JobHost, 'broker' | 'slicer' | 'statsSou
         // A handler's error may quote the message, which a mere publisher may not read.
         const mayRead = grantOf(request)?.allows('subscribe', topic.name, channel) ?? true
         const internal = { endHeaders: undefined, reports: undefined }
-        return { channel, ...view, ...internal, ...(!mayRead && { error: undefined }) }
+        const state = provenStateOf(view)
+        return { channel, ...view, state, ...internal, ...(!mayRead && { error: undefined }) }
       })
       // The permission for one channel does not cover a message for another.
       const showsBody = maxBytes !== undefined && (only === undefined || channels.length > 0)

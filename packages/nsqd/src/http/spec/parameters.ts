@@ -283,10 +283,10 @@ export const deadFilter: {
   why: checked(
     {
       ...text('Select the messages that were dead-lettered for this reason.').schema,
-      enum: ['requeued', 'rejected', 'timed out', 'connection lost', 'expired'],
+      enum: ['requeued', 'rejected', 'timed out', 'connection lost', 'expired', 'child failed'],
     },
     parseFailure,
-    '"requeued", "rejected", "timed out", "connection lost" or "expired"',
+    '"requeued", "rejected", "timed out", "connection lost", "expired" or "child failed"',
   ),
 }
 

@@ -102,10 +102,9 @@ export function notCancelled(
 ): JobAnswer | undefined {
   const state = found.job?.state
   if (state === 'waiting' || state === 'delayed') return undefined
-  const ended = state === 'expired' ? 'not_found' : found.result
   return {
     ...found,
-    result: state === 'finished' ? state : ended,
+    result: state === 'expired' ? 'not_found' : found.result,
     channels: result?.cancelled,
     late: result?.late,
   }

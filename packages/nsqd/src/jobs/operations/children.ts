@@ -18,7 +18,7 @@ import { type Eventually, runSteps } from '../eventually.ts'
 import type { JobHost } from '../host.ts'
 import { endOf, type Headers } from './ended.ts'
 import { findInSteps } from './find.ts'
-import { absent, answerOf, jobOf } from './job-view.ts'
+import { absent, answerOf, forgottenJob, jobOf } from './job-view.ts'
 import { DEFAULT_BODY_BYTES } from './pages.ts'
 import { statusOf } from './status.ts'
 
@@ -60,7 +60,7 @@ function* childrenInSteps(host: JobHost, topic: Topic, call: ChildrenCall): Step
       (again?.parent === undefined ? undefined : again) ??
       (mayBePending ? undefined : yield* completed(host, topic, childId, shown)) ??
       (yield* viewOf(host, topic, { messageId: childId }, shown)) ??
-      ({ id: childId, message_id: childId, state: 'finished', outcome: 'unknown' } as const)
+      forgottenJob(childId)
     jobs.push(withLoss(job))
     const { body, body_base64: base64, result_json: result, headers_json: json } = job
     characters += ((body ?? base64)?.length ?? 0) + (result?.length ?? 0) + (json?.length ?? 0)
@@ -88,7 +88,7 @@ function waitMsFor({ broker }: JobHost, jobs: readonly JobView[]): number | unde
 
 /** A parent must be able to rely on the result of a child that is shown as finished. */
 function withLoss(child: JobView): JobView {
-  if (child.state !== 'finished' || child.result_json !== undefined) return child
+  if (child.outcome === undefined || child.result_json !== undefined) return child
   const error =
     child.result_error === undefined
       ? 'the child has ended, but its record is gone or has no result'

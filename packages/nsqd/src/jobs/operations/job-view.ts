@@ -26,8 +26,13 @@ const STATES = {
   deferred: 'delayed',
   in_flight: 'running',
   finished: 'finished',
+  finished_or_removed: 'finished_or_removed',
   dead: 'dead',
 } as const
+const OUTCOMES: Partial<Record<JobState, JobView['outcome']>> = {
+  finished: 'completed',
+  finished_or_removed: 'unknown',
+}
 const NO_HEADERS: Headers = {}
 /** A stored message that no channel has yet waits in its topic. */
 const IN_TOPIC: ChannelView = { state: 'waiting' }
@@ -69,7 +74,7 @@ export function jobOf(
     id: id ?? messageId,
     message_id: messageId,
     state,
-    outcome: state === 'finished' ? outcomeOf(view) : undefined,
+    outcome: OUTCOMES[state],
     attempts: view.attempts,
     interruptions: view.interruptions,
     repeat: record?.repeat,
@@ -101,22 +106,28 @@ export function jobOf(
   }
 }
 
-function stateOf({ state, record }: ChannelView): JobState {
-  const outcome = record?.outcome
+function stateOf(view: ChannelView): JobState {
+  const outcome = view.record?.outcome
   const isRemoved = outcome !== undefined && outcome !== 'completed' && outcome !== 'unknown'
-  return isRemoved ? outcome : STATES[state]
+  return isRemoved ? outcome : STATES[provenStateOf(view)]
 }
 
-function outcomeOf({ completed, record }: ChannelView): JobView['outcome'] {
-  return (record === undefined ? completed : record.outcome === 'completed') === true
-    ? 'completed'
-    : 'unknown'
+/** A channel settles a discarded message as it does a finished one, so `finished` needs proof. */
+export function provenStateOf({ state, completed, record }: ChannelView): ChannelView['state'] {
+  if (state !== 'finished') return state
+  const isProven = record === undefined ? completed === true : record.outcome === 'completed'
+  return isProven ? state : 'finished_or_removed'
+}
+
+/** A job that has ended, and of which nothing else is known. */
+export function forgottenJob(messageId: string): JobView {
+  return { id: messageId, message_id: messageId, state: 'finished_or_removed', outcome: 'unknown' }
 }
 
 /** The word for a job to which a call does not apply. */
-export function resultOf({ state, outcome }: JobView): JobResult {
+export function resultOf({ state }: JobView): JobResult {
   if (state === 'cancelled' || state === 'replaced' || state === 'dropped') return 'not_found'
-  return state === 'expired' || outcome === 'unknown' ? 'finished_or_removed' : state
+  return state === 'expired' ? 'finished_or_removed' : state
 }
 
 export function absent(recordsSince?: number, isFiltered = false): JobAnswer {

@@ -2,6 +2,7 @@
 
 import {
   type KeptId,
+  lastRetryOf,
   locateMessage,
   precedesChannel,
   readContent,
@@ -40,7 +41,10 @@ export function* statusOf(
 ): Steps<Status | 'filtered' | undefined> {
   const { broker } = host
   const publishId = 'publishId' in target ? target.publishId : undefined
-  const id = messageIdsOf(topic, target)[0]
+  const first = messageIdsOf(topic, target)[0]
+  // A publish id stays with a job's first message, but the job has ended as its last retry has.
+  const followsRetries = first !== undefined && publishId !== undefined && only !== undefined
+  const id = followsRetries ? lastRetryOf(topic, only, first) : first
   const names = only === undefined ? [...topic.channels.keys()].toSorted() : [only]
   // First, since a message moves from its channel to the dead letters and so cannot be missed in between.
   const located = id === undefined ? undefined : locateMessage(topic, id, broker.clock.wallMs())

@@ -6,6 +6,7 @@ import { type ChannelName, isPendingState, type JobUpdate, type JobView } from '
 import type { JobHost } from '../host.ts'
 import { replyToError, runLocally } from '../local.ts'
 import { isAnswer, unknown } from '../node-call.ts'
+import { forgottenJob } from '../operations/job-view.ts'
 import { endOf, shownOf } from './updates.ts'
 import type { NodeWatch, Tell } from './watcher.ts'
 
@@ -98,15 +99,14 @@ export class FollowedJob implements MessageListener {
     const isSaved = isRemoved || (job?.result_json ?? job?.result_error) !== undefined
     if (!isSaved && (await message?.confirmEnd(true)) === false) return UNSAVED
     // A replica stream takes a record that the disk refuses, so the log's next owner may have it.
-    const lacksRecord = keepResults && job?.state === 'finished' && job.finished === undefined
+    const lacksRecord = keepResults && job?.outcome !== undefined && job.finished === undefined
     if (lacksRecord && message?.isOnlyReplicated === true) return UNWRITTEN
     return endOf(this.#watch, keepResults, this.#withEnding(job))
   }
 
   /** Without a record, only the listener knows why the job has left its channel. */
   #withEnding(job: JobView | undefined): JobView {
-    const { message_id: id } = this.#watch
-    const found = job ?? { id, message_id: id, state: 'finished', outcome: 'unknown' }
+    const found = job ?? forgottenJob(this.#watch.message_id)
     const ending = this.#ending
     const isRemoved = ending === 'cancelled' || ending === 'replaced' || ending === 'expired'
     return isRemoved && found.outcome === 'unknown'

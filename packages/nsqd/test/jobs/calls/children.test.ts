@@ -43,6 +43,25 @@ test('a family is added once, and its children are read in pages', async (t) => 
   await client.expect('children', { id: 'other' }, 'absent not_found')
 })
 
+test('a parent dies of its cancelled child, unless it has allow_failed_children', async (t) => {
+  const { httpAddress } = await runNsqd(t)
+  const client = await clientOf(async (...request) => (await call(httpAddress, ...request)).body)
+  const cases = [
+    [{ allow_failed_children: false }, 'dead'],
+    [{ allow_failed_children: true }, 'waiting'],
+    [{ allow_failed_children: true, headers_json: ' { "name":"merge"}' }, 'waiting'],
+  ] as const
+  for (const [at, [fields, state]] of cases.entries()) {
+    const id = `doc-${at}`
+    await client.answer('add', { id, body: 'merge', children: [{ body: 'one' }], ...fields })
+    const [child] = (await client.answer('children', { id })).page!.jobs
+    await client.expect('cancel', { message_id: child!.message_id }, 'done cancelled')
+    await client.expect('find', { id }, `unchanged ${state}`)
+  }
+  const alone = { id: 'alone', body: 'x', allow_failed_children: true }
+  await client.expect('add', alone, 'refused INVALID_CALL')
+})
+
 test('an invalid family is refused whole', async (t) => {
   const { httpAddress } = await runNsqd(t)
   const client = await clientOf(async (...request) => (await call(httpAddress, ...request)).body)

@@ -71,7 +71,7 @@ test('a topic without publish ids is searched by message id, and remembers token
   assert.equal((await client.answer('find', { id, max_bytes: 9 })).job?.body, '\u{1F600}')
   for (let attempt = 0; attempt < 2; attempt++)
     await client.expect('cancel', { id, token: 'once' }, 'done cancelled')
-  await client.expect('cancel', { id, token: 'other' }, 'unchanged finished')
+  await client.expect('cancel', { id, token: 'other' }, 'unchanged finished_or_removed')
   await client.expect('find', { id }, 'unchanged finished_or_removed')
 })
 

@@ -25,7 +25,7 @@ import { QueryResult, Link, Warnings } from '../ui.tsx'
 type Return = (letters?: readonly PeekedMessage[]) => void
 
 const NONE: ReadonlySet<string> = new Set()
-const REASONS = ['requeued', 'rejected', 'timed out', 'connection lost', 'expired']
+const REASONS = ['requeued', 'rejected', 'timed out', 'connection lost', 'expired', 'child failed']
 
 interface DeadLettersProps {
   readonly topic: string

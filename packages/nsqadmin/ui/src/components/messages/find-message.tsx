@@ -19,7 +19,8 @@ type InChannel = FoundMessage['channels'][number]
 
 function stateOf({ state, completed, due, why, running }: InChannel): string {
   if (running !== undefined) return 'waits for an earlier message with this id, which is in flight'
-  if (state === 'finished') return completed ? 'finished' : 'finished or removed'
+  if (state === 'finished' || state === 'finished_or_removed')
+    return completed ? 'finished' : 'finished or removed'
   const until = due === undefined ? '' : ` until ${formatDate(Date.parse(due))}`
   return `${state.replace('_', ' ')}${until}${why === undefined ? '' : ` (${why})`}`
 }

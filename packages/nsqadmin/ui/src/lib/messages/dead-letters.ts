@@ -19,6 +19,7 @@ const SENTENCES: Readonly<Record<string, string>> = {
   rejected: 'Its consumer rejected it',
   'timed out': 'Its consumer did not respond in time',
   'connection lost': 'Its consumer lost the connection',
+  'child failed': 'One of its children failed, so it was not delivered',
   expired: 'It expired before a consumer finished it',
 }
 
