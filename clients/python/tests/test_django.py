@@ -137,16 +137,14 @@ def test_rescheduling_a_task_that_has_run_says_what_to_write(site, request, has_
 def test_a_repeated_enqueue_has_the_status_of_the_task_with_its_id(site, keeps_results):
     site.options["keep_results"] = keeps_results
     enqueue = """
-        for task in job_options(fail, id="dead", attempts=1), job_options(echo, id="done"):
-            print(task.enqueue(*([1] if task.name == "echo" else [])).status == "{}")
+        print(job_options(fail, id="dead", attempts=1).enqueue().status)
+        print(job_options(wait_for, id="done").enqueue(".").status)
     """
-    assert site.run(enqueue.format("READY")).split() == ["True", "True"]
-    assert site.run(enqueue.format("READY")).split() == ["True", "True"]
+    assert site.run(enqueue * 2).split() == ["READY"] * 4
     site.worker()
     reaches(site.queue, "dead", "dead")
     reaches(site.queue, "done", "finished")
-    assert site.run(enqueue.format("FAILED")).split() == ["True", "False"]
-    assert site.run(enqueue.format("READY")).split() == ["False", "False"]
+    assert site.run(enqueue).split() == ["FAILED", "SUCCESSFUL"]
 
 
 def test_reuse_id_frees_the_id_of_a_task_that_has_run(site, tmp_path):

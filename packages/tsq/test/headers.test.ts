@@ -51,7 +51,7 @@ test('a batch takes an id for each message', async () => {
   await assert.rejects(producer.publishMany('t', ['1', '2'], { ids: ['a'] }), {
     code: 'ERR_HEADERS',
   })
-  await producer.publishMany('t', ['1', '2', '3'], { ids: ['a', 'a', 'b'] })
+  await producer.publishMany('t', ['1', '2', '3'], { ids: ['a', 'a', 'b'], skipIfTaken: true })
   await using consumer = new Consumer({ nsqd: broker, topic: 't', channel: 'c', headers: true })
   const seen: string[] = []
   consumer.run((message) => seen.push(`${message.publishId}${message.text()}`))

@@ -220,7 +220,7 @@ test('calls that arrive while the source is frozen wait, and act on the copy', a
   const replies = await cluster.timeline.wait(
     Promise.all([
       a.request('POST', '/message/cancel?topic=q&publish_id=1'),
-      c.request('POST', '/pub?topic=q&id=2', '{}'),
+      c.request('POST', '/pub?topic=q&id=2&key=k', '{}'),
     ]),
   )
   assert.deepEqual(

@@ -1,12 +1,17 @@
 // An outbox table in memory, and a relay that lags. The real relay needs PostgreSQL. This one keeps
 // the two rules that a queue relies on: rows are published in order, and deleted only afterwards.
 
-import { Producer } from '@tsq/client'
+import { IdTakenError, Producer } from '@tsq/client'
 import type { EmbeddedBroker } from '@tsq/queue'
 
 import type { SimulatedProcess } from '../process.ts'
 import { MemoryTable } from './memory-table.ts'
 import { QUEUE } from './server.ts'
+
+/** The real relay moves such a row to another table, and continues. */
+function setAsideIfTaken(error: unknown): void {
+  if (!(error instanceof IdTakenError)) throw error
+}
 
 export class Outbox {
   readonly #process: SimulatedProcess
@@ -44,7 +49,7 @@ export class Outbox {
       try {
         for (const { id, body, headers, due } of this.#table.rows.slice()) {
           const delayMs = Math.max(due - Date.now(), 0)
-          await this.#producer.publish(QUEUE, body, { id, headers, delayMs })
+          await this.#producer.publish(QUEUE, body, { id, headers, delayMs }).catch(setAsideIfTaken)
           await loop.sleep(random.between(1, 30))
           this.#table.rows.shift()
         }
