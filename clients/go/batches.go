@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -62,7 +61,7 @@ func (t *Topic[T]) BatchConsumer(channel string, handler func(context.Context, [
 		c.invalid = fmt.Errorf("tsq: Wait must be from 1ms to 1m, but is %s", shown(wait))
 	}
 	c.isBatched = true
-	c.handler = (&batcher[T]{consumer: c, handler: handler, wait: wait, fields: newFieldCheck(reflect.TypeFor[T]())}).handle
+	c.handler = (&batcher[T]{consumer: c, handler: handler, wait: wait}).handle
 	return c
 }
 
@@ -81,7 +80,6 @@ type batcher[T any] struct {
 	consumer *Consumer
 	handler  func(context.Context, []*Event[T]) error
 	wait     time.Duration
-	fields   *fieldCheck
 
 	mu      sync.Mutex
 	waiting []*member[T]
@@ -92,7 +90,7 @@ type batcher[T any] struct {
 
 // handle waits for a running call even if ctx has ended, since a response lets the key's next event go.
 func (b *batcher[T]) handle(ctx context.Context, message *Message) error {
-	event, err := decodeEvent[T](ctx, message, b.fields)
+	event, err := decodeEvent[T](message)
 	if err != nil {
 		return err
 	}

@@ -10,105 +10,167 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 )
 
-const eventAdvice = "give the channel a filter for its kind of event"
+// A fieldSubject has what an error calls the JSON, and the remedy if that JSON is simply of another kind.
+type fieldSubject struct{ name, advice string }
+
+var (
+	ofEvent  = fieldSubject{"event", "give the channel a filter for its kind of event"}
+	ofJob    = fieldSubject{"job", "use WorkByName for several kinds of job"}
+	ofResult = fieldSubject{"result", "ask for the type that the handler returns"}
+)
 
 var bare = strings.NewReplacer("_", "", "-", "").Replace
 
-// A fieldCheck compares the keys of a job or an event with the fields of a handler's type.
-// That takes a second decoding, so it is done only when the decoded data looks incomplete.
+// fieldChecks has the *fieldCheck of each type that has been decoded.
+var fieldChecks sync.Map
+
+// A fieldCheck compares the keys of a JSON object with the fields of the type that it is decoded into.
+// That takes a second decoding, so it is done only when the decoded data has an empty field.
 type fieldCheck struct {
-	kind                 reflect.Type
-	names                []string // as in JSON
-	required             [][]int  // the indexes of the fields that are neither pointers nor omitted when empty
-	hasLooked, hasWarned atomic.Bool
+	fields []jsonField // empty unless the type is a struct that encoding/json fills
 }
 
-func newFieldCheck(kind reflect.Type) *fieldCheck {
-	if kind.Kind() == reflect.Pointer {
-		kind = kind.Elem()
+type jsonField struct {
+	name   string // as in JSON
+	index  []int
+	nested reflect.Type // the struct that the field has, or has a list of; otherwise nil
+}
+
+func fieldCheckOf(kind reflect.Type) *fieldCheck {
+	if known, isKnown := fieldChecks.Load(kind); isKnown {
+		return known.(*fieldCheck)
 	}
-	check := &fieldCheck{kind: kind}
-	if kind.Kind() != reflect.Struct || hasOwnEncoding(kind) {
-		return check
-	}
-	for _, field := range reflect.VisibleFields(kind) {
-		tag := field.Tag.Get("json")
-		name, options, _ := strings.Cut(tag, ",")
-		if tag == "-" || !field.IsExported() && (!field.Anonymous || name == "") {
-			continue
+	check := &fieldCheck{}
+	if kind.Kind() == reflect.Struct && !hasOwnEncoding(kind) {
+		for _, field := range reflect.VisibleFields(kind) {
+			tag := field.Tag.Get("json")
+			name, _, _ := strings.Cut(tag, ",")
+			nested := structIn(field.Type)
+			// The fields of an embedded struct are among the visible ones.
+			isEmbedded := field.Anonymous && name == "" && nested != nil
+			if tag == "-" || isEmbedded || !field.IsExported() && (!field.Anonymous || name == "") {
+				continue
+			}
+			check.fields = append(check.fields, jsonField{cmp.Or(name, field.Name), field.Index, nested})
 		}
-		check.names = append(check.names, cmp.Or(name, field.Name))
-		if field.Type.Kind() != reflect.Pointer && !field.Anonymous && !strings.Contains(options, "omit") {
-			check.required = append(check.required, field.Index)
-		}
 	}
+	fieldChecks.Store(kind, check)
 	return check
 }
 
-// refuse returns an error for an event that has left a required field empty, and whose keys show a misfit.
-// It takes a pointer to the data that the body was decoded into.
-func (f *fieldCheck) refuse(body []byte, data any) error {
-	if f.required == nil {
-		return nil
-	}
-	value := reflect.Indirect(reflect.ValueOf(data).Elem())
-	isEmpty := func(index []int) bool {
-		field, err := value.FieldByIndexErr(index)
-		return err == nil && field.IsZero()
-	}
-	if !value.IsValid() || !slices.ContainsFunc(f.required, isEmpty) {
-		return nil
-	}
-	if problem := f.problemWith(body, eventAdvice); problem != "" {
-		return fmt.Errorf("the event's JSON does not fit the fields of %v: %s", f.kind, problem)
+// structIn returns the struct behind pointers and lists, or nil.
+func structIn(kind reflect.Type) reflect.Type {
+	for range maxDepth {
+		if hasOwnEncoding(kind) {
+			return nil
+		}
+		switch kind.Kind() {
+		case reflect.Struct:
+			return kind
+		case reflect.Pointer, reflect.Slice, reflect.Array:
+			kind = kind.Elem()
+		default:
+			return nil
+		}
 	}
 	return nil
 }
 
-// warn looks at the first job or event, and at those that have left the struct empty.
-func (f *fieldCheck) warn(w *worker, body []byte, data any) {
-	if f.names == nil || f.hasWarned.Load() {
-		return
+// checkFields returns an error if the body has data that was meant for the struct, and has not reached it.
+// It takes a pointer to the value that the body was decoded into.
+func checkFields(subject fieldSubject, body []byte, data any) error {
+	value := reflect.ValueOf(data).Elem()
+	if !hasEmptyField(value, maxDepth) {
+		return nil
 	}
-	value := reflect.Indirect(reflect.ValueOf(data).Elem())
-	if !value.IsValid() || f.hasLooked.Swap(true) && !value.IsZero() {
-		return
+	body = withoutByteOrderMark(body)
+	problem := misspelledKey(body, value, maxDepth)
+	if problem == "" {
+		problem = foreignKeys(body, reflect.Indirect(value).Type(), subject.advice)
 	}
-	subject, advice := "an event", eventAdvice
-	if w.isQueue {
-		subject, advice = "a job", "use WorkByName for several kinds of job"
+	if problem == "" {
+		return nil
 	}
-	if problem := f.problemWith(body, advice); problem != "" && !f.hasWarned.Swap(true) {
-		w.client.warnOnce(fmt.Sprintf("%s's JSON does not fit the fields of %v", subject, f.kind), "topic", w.topic, "problem", problem)
-	}
+	return fmt.Errorf("the %s's JSON does not fit the fields of %v: %s", subject.name, reflect.Indirect(value).Type(), problem)
 }
 
-func (f *fieldCheck) problemWith(body []byte, advice string) string {
-	var object map[string]json.RawMessage
-	if json.Unmarshal(withoutByteOrderMark(body), &object) != nil {
-		return ""
+func hasEmptyField(value reflect.Value, depth int) bool {
+	if value = reflect.Indirect(value); depth == 0 {
+		return false
 	}
-	keys := slices.Sorted(maps.Keys(object))
-	has := func(names []string, wanted string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, wanted) })
-	}
-	isShared := len(keys) == 0
-	for _, key := range keys {
-		if has(f.names, key) {
-			isShared = true
-			continue
+	switch value.Kind() {
+	case reflect.Slice, reflect.Array:
+		if structIn(value.Type()) == nil {
+			return false
 		}
-		for _, name := range f.names {
-			if strings.EqualFold(bare(name), bare(key)) && !has(keys, name) {
-				return fmt.Sprintf("%s stays empty, since the JSON has %.64s; give the field the tag json:%.64q", name, key, key)
+		for i := range value.Len() {
+			if hasEmptyField(value.Index(i), depth-1) {
+				return true
+			}
+		}
+	case reflect.Struct:
+		for _, field := range fieldCheckOf(value.Type()).fields {
+			one, err := value.FieldByIndexErr(field.index)
+			if err != nil || one.IsZero() || field.nested != nil && hasEmptyField(one, depth-1) {
+				return true
 			}
 		}
 	}
-	if isShared {
+	return false
+}
+
+// misspelledKey describes a key that differs from an empty field only by "_" or "-", in the value or a struct within it.
+func misspelledKey(body []byte, value reflect.Value, depth int) (problem string) {
+	if value = reflect.Indirect(value); !hasEmptyField(value, depth) {
 		return ""
 	}
-	return fmt.Sprintf("Data stays empty, since it has none of the keys %.256s; add json tags, or %s", strings.Join(keys, ", "), advice)
+	if value.Kind() != reflect.Struct {
+		var items []json.RawMessage
+		_ = json.Unmarshal(body, &items) // the value was decoded from it
+		for i := 0; i < min(len(items), value.Len()) && problem == ""; i++ {
+			problem = misspelledKey(items[i], value.Index(i), depth-1)
+		}
+		return problem
+	}
+	check := fieldCheckOf(value.Type())
+	object, keys := objectIn(body)
+	for _, field := range check.fields {
+		at := slices.IndexFunc(keys, func(key string) bool { return strings.EqualFold(key, field.name) })
+		if at == -1 {
+			for _, key := range keys {
+				if strings.EqualFold(bare(field.name), bare(key)) && !check.takes(key) {
+					return fmt.Sprintf("%s stays empty, since the JSON has %.64s; give the field the tag json:%.64q", field.name, key, key)
+				}
+			}
+		} else if one, err := value.FieldByIndexErr(field.index); err == nil && field.nested != nil {
+			if problem = misspelledKey(object[keys[at]], one, depth-1); problem != "" {
+				return problem
+			}
+		}
+	}
+	return ""
+}
+
+// foreignKeys describes an object of which a struct takes no key at all.
+func foreignKeys(body []byte, kind reflect.Type, advice string) string {
+	_, keys := objectIn(body)
+	if len(keys) == 0 || slices.ContainsFunc(keys, fieldCheckOf(kind).takes) {
+		return ""
+	}
+	return fmt.Sprintf("it stays empty, since it has none of the keys %.256s; add json tags, or %s", strings.Join(keys, ", "), advice)
+}
+
+func (f *fieldCheck) takes(key string) bool {
+	return slices.ContainsFunc(f.fields, func(field jsonField) bool { return strings.EqualFold(field.name, key) })
+}
+
+// objectIn returns the members of a JSON object, and its sorted keys. Any other value has none.
+func objectIn(body []byte) (object map[string]json.RawMessage, keys []string) {
+	if json.Unmarshal(body, &object) != nil {
+		return nil, nil
+	}
+	return object, slices.Sorted(maps.Keys(object))
 }

@@ -116,7 +116,7 @@ func foundJob[T any](view *jobView) *FoundJob[T] {
 
 // dataOf returns nil if the body is not a T.
 func dataOf[T any](body []byte) *T {
-	if data := new(T); decodeData(body, data) == nil {
+	if data := new(T); decodeData(body, data) == nil && checkFields(ofJob, body, data) == nil {
 		return data
 	}
 	return nil

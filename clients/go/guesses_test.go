@@ -270,45 +270,6 @@ func TestAJobWithoutANameIsToldWhereNamesComeFrom(t *testing.T) {
 	equal(t, s.log.count("only from Schedule.Name"), 1)
 }
 
-// logAfter runs jobs with these bodies through a handler of the type T.
-func logAfter[T any](t *testing.T, bodies ...string) *logBuffer {
-	s := newStage(t, nil)
-	for _, body := range bodies {
-		equal(t, s.client.Publish(background, "q", []byte(body), nil), nil)
-	}
-	work := func(ctx context.Context) error {
-		return tsq.NewQueue[T](s.client, "q", nil).Work(ctx, func(context.Context, *tsq.Job[T]) error { return nil }, nil)
-	}
-	equal(t, s.server.Drain(background, "q", work), nil)
-	equal(t, s.count(tsq.Finished), len(bodies))
-	return &s.log
-}
-
-func TestKeysThatNoFieldTakesWarnOnce(t *testing.T) {
-	type base struct{ Shop string }
-	type order struct {
-		base
-		UserID int
-		Total  int `json:"total_cents,omitempty"`
-	}
-	for want, bodies := range map[string][]string{
-		"UserID stays empty":      {`{"user_id":5}`, `{"user_id":6}`},
-		"total_cents stays empty": {`{"shop":"a","totalCents":5}`},
-		"none of the keys a, b":   {`{"shop":"a"}`, `{"b":1,"a":1}`, `{"c":1}`},
-	} {
-		t.Run(want, func(t *testing.T) {
-			log := logAfter[*order](t, bodies...)
-			equal(t, []int{log.count("level="), log.count(want)}, []int{1, 1})
-		})
-	}
-	fitting := []string{`{"userid":0,"user_id":1}`, `{}`, `null`, `{"shop":"","extra":1}`, `{"total_cents":0}`}
-	for name, run := range map[string]func(*testing.T, ...string) *logBuffer{
-		"struct": logAfter[order], "pointer": logAfter[*order], "empty": logAfter[struct{}], "map": logAfter[map[string]any], "raw": logAfter[json.RawMessage],
-	} {
-		t.Run(name, func(t *testing.T) { equal(t, run(t, fitting...).without(), "") })
-	}
-}
-
 func TestWorkersOfTwoTypesOnOneQueueWarn(t *testing.T) {
 	s := newStage(t, nil)
 	s.add(1)

@@ -20,7 +20,7 @@ func Handle[T any](handler func(context.Context, *Job[T]) error) Handler {
 	if handler == nil {
 		return nil
 	}
-	invalid, fields := checkDataType(reflect.TypeFor[T]()), newFieldCheck(reflect.TypeFor[T]())
+	invalid := checkDataType(reflect.TypeFor[T]())
 	return func(ctx context.Context, message *Message) error {
 		if message == nil {
 			return errors.New("tsq: the message is nil")
@@ -33,8 +33,8 @@ func Handle[T any](handler func(context.Context, *Job[T]) error) Handler {
 		if err := decodeData(message.Body, &job.Data); err != nil {
 			return fmt.Errorf("cannot decode the job's JSON: %w%s", err, decodingAdvice(message.Body, &job.Data))
 		}
-		if w := workerOf(ctx); w != nil {
-			fields.warn(w, message.Body, &job.Data)
+		if err := checkFields(ofJob, message.Body, &job.Data); err != nil {
+			return err
 		}
 		return handler(ctx, job)
 	}

@@ -122,17 +122,16 @@ func (t *Topic[T]) encodeOne(ctx context.Context, event *NewEvent[T]) (m *outgoi
 }
 
 // decodeEvent fails like a handler, since a newer consumer may accept the data.
-func decodeEvent[T any](ctx context.Context, message *Message, fields *fieldCheck) (*Event[T], error) {
+func decodeEvent[T any](message *Message) (*Event[T], error) {
 	event := &Event[T]{Message: *message}
 	if raw, isRaw := any(&event.Data).(*[]byte); isRaw {
 		*raw = message.Body
 	} else if err := decodeData(message.Body, &event.Data); err != nil {
 		return nil, fmt.Errorf("cannot decode the event's JSON: %w%s", err, decodingAdvice(message.Body, &event.Data))
 	}
-	if err := fields.refuse(message.Body, &event.Data); err != nil {
+	if err := checkFields(ofEvent, message.Body, &event.Data); err != nil {
 		return nil, err
 	}
-	fields.warn(workerOf(ctx), message.Body, &event.Data)
 	return event, nil
 }
 
@@ -140,9 +139,8 @@ func decodeEvent[T any](ctx context.Context, message *Message, fields *fieldChec
 // The handler is treated like that of [Client.Consume].
 func (t *Topic[T]) Consumer(channel string, handler func(context.Context, *Event[T]) error, options *ConsumeOptions) *Consumer {
 	c := t.newConsumer(channel, handler == nil, orZero(options), 1)
-	fields := newFieldCheck(reflect.TypeFor[T]())
 	c.handler = func(ctx context.Context, message *Message) error {
-		event, err := decodeEvent[T](ctx, message, fields)
+		event, err := decodeEvent[T](message)
 		if err != nil {
 			return err
 		}

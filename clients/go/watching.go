@@ -101,6 +101,9 @@ func awaitResult[R, T any](ctx context.Context, q *Queue[T], id string) (result 
 		if err := decodeData([]byte(text), &result); err != nil {
 			return result, &ResultError{id, ReasonInvalidResult, "cannot decode its result: " + err.Error()}
 		}
+		if err := checkFields(ofResult, []byte(text), &result); err != nil {
+			return result, &ResultError{id, ReasonInvalidResult, err.Error()}
+		}
 	}
 	return result, nil
 }

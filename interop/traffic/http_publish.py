@@ -27,5 +27,5 @@ for line in sys.stdin.buffer.read().splitlines():
     request('POST', f'/pub?topic={topic}&defer=x', b'refused ' + line, status=400)
     request('POST', f'http://{address}/pub?topic={topic}&defer=5', b'absolute ' + line)
     request('POST', f'/mpub?topic={topic}&binary=True', batch(b'binary\n' + line, b'\x00\xff'))
-    request('POST', f'/mpub?topic={topic}&defer=3000000', b'not deferred ' + line)
+    request('POST', f'/mpub?topic={topic}&defer=900', b'not deferred ' + line)
     request('POST', f'/mpub?topic={topic}', iter([b'chunked ', line, b'\r\n\nlast']))

@@ -34,7 +34,7 @@ export async function writeNodeState(release: string, folder: string): Promise<v
   await using nsqd = await startNsqd(release, folder)
   await declare(nsqd, 1, { rate: 1 })
   await declare(nsqd, 9, { max_attempts: 9 })
-  await post(nsqd, '/pub?topic=declared&delay=5', 'its delay has no unit, which is logged')
+  await post(nsqd, '/pub?topic=declared&tcp_nodelay=1', 'its unknown parameter is logged')
   await nsqd.stop()
   recordTime(folder)
 }

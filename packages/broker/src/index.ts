@@ -246,6 +246,7 @@ export {
   maxDeferMs,
   maxInFlightMs,
   maxOwnRunMs,
+  maxPostponeMs,
   maxRequeueMs,
   type TimeFlags,
 } from './settings/values/time-limits.ts'

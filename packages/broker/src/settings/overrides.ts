@@ -102,8 +102,20 @@ export function checkSettings(
   return overrides
 }
 
+/** Times after which work or its protection is discarded. A bare number would be seconds to some, and milliseconds to others. */
+const DISCARDING_TIMES: ReadonlySet<string> = new Set([
+  'ttl',
+  'retain_for',
+  'keep_dead_for',
+  'dedupe_for',
+  'max_run_time',
+])
+
 function ambiguityOf(row: Setting<unknown>, raw: unknown): string | undefined {
-  return typeof raw === 'string' ? row.ambiguity?.(raw) : undefined
+  if (typeof raw === 'string') return row.ambiguity?.(raw)
+  const isBare = (typeof raw === 'number' || typeof raw === 'bigint') && Number(raw) !== 0
+  if (!isBare || !DISCARDING_TIMES.has(row.name)) return undefined
+  return `add a unit, such as "${raw}s" or "${raw}ms"`
 }
 
 /** A value as an error quotes it. */

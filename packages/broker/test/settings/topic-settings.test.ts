@@ -141,10 +141,15 @@ test('max_attempts causes a warning only if go-nsq and pynsq are shown more than
 })
 
 test('a duration without a unit in the configuration file is logged with its interpretation', () => {
-  const { notes } = new MemoryBroker({ topics: [{ match: 'a', ttl: 3600n, retain_for: 0 }] })
+  const { notes } = new MemoryBroker({ topics: [{ match: 'a', max_delay: 3600n, retain_for: 0 }] })
   assert.deepEqual(notes, [
-    'topics "a": ttl=3600 has no unit and is read as milliseconds: 3.6s. Write "3600s" for seconds',
+    'topics "a": max_delay=3600 has no unit and is read as milliseconds: 3.6s. Write "3600s" for seconds',
   ])
+})
+
+test('a time that discards messages needs a unit, in the configuration file too', () => {
+  const topics = [{ match: 'a', ttl: 3600n }]
+  assert.throws(() => new MemoryBroker({ topics }), /ttl=3600: add a unit, such as "3600s"/)
 })
 
 const withoutChecksum = (text: string) => text.replace(/,\s*"crc": \d+/, '')

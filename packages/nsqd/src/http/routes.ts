@@ -63,7 +63,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
   ]
     .map((route) => checkStandalone(route, nsqd))
     .map((route) => warnOfLocalTimes(route, nsqd.logger))
-    .map((route) => strict(ignored.watch(checkGivenValues(route, nsqd.logger), inputOf(route))))
+    .map((route) => strict(ignored.watch(checkGivenValues(route), inputOf(route))))
   // These refuse all input that they do not read.
   const ofJobs = [callsRoute(nsqd, calls), watchRoute(nsqd, calls)]
   return [...routes, ...ofJobs, ...consumerRoutes(nsqd.httpConsumers, nsqd)]

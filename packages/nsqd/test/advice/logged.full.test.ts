@@ -123,6 +123,6 @@ test('a refused request to /receive is a notice', async (t) => {
 
 test('a parameter that is accepted and ignored is a notice', async (t) => {
   const nsqd = await runNsqd(t)
-  await fetch(`http://${nsqd.httpAddress}/pub?topic=t&delay=5`, { method: 'POST', body: 'm' })
-  assert.match(await statusOf(nsqd), /^notice .* logged 1 warning.*delay/m)
+  await fetch(`http://${nsqd.httpAddress}/pub?topic=t&source=web`, { method: 'POST', body: 'm' })
+  assert.match(await statusOf(nsqd), /^notice .* logged 1 warning.*source/m)
 })

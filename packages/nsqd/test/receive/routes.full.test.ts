@@ -144,7 +144,7 @@ test('each error names its cause, and nothing is applied', async (t) => {
     ['/finish', [token, token.slice(0, 34)], 'INVALID_ARG_TOKEN', /is not a token/],
     ['/finish', [`${token}"`], 'INVALID_ARG_TOKEN', /is not a token/],
     ['/finish', Array(1_001).fill(token), 'INVALID_ARG_TOKEN', /1001 > 1000/],
-    ['/requeue?delay=2h', [token], 'INVALID_ARG_DELAY', /at most 1h .*max_delay/],
+    ['/requeue?delay=4000d', [token], 'INVALID_ARG_DELAY', /at most 3650d .*max_delay/],
     ['/extend?lease=2h', [token], 'INVALID_ARG_LEASE', /at most 15m/],
   ]
   for (const [target, body, code, detail] of cases) {

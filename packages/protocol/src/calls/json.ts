@@ -1,4 +1,4 @@
-// `JSON.stringify` writes `{}` for a Promise, a Map or an Error, and so loses the content silently.
+// `JSON.stringify` writes `{}` for a Promise, a Map or an Error, and `null` for NaN, and so loses the content silently.
 
 import { stringifyExactJson } from '../exact-json.ts'
 import { asError } from '../unknown.ts'
@@ -39,6 +39,10 @@ export function jsonText(
     if (loss !== undefined && (text === '{}' || !isLenient)) refuse(loss)
     if (loss !== undefined) warnOnce(subject, `${subject} loses a field in JSON: ${loss}`)
   }
+  // Only a text with `null` can have lost a number, so most values are not searched.
+  const number = text.includes('null') ? nonFiniteIn(value, '') : undefined
+  if (number !== undefined && !isLenient) refuse(number)
+  if (number !== undefined) warnOnce(subject, `${subject} loses a number in JSON: ${number}`)
   if (value instanceof Uint8Array) {
     const advice = 'pass the value itself, not its bytes, or encode binary data as base64'
     warnOnce(subject, `${subject} is written as JSON, so bytes arrive as an object; ${advice}`)
@@ -61,6 +65,26 @@ function lossIn(value: unknown, text: string): string | undefined {
       const which = name === '' ? (one === value ? 'it' : 'an element') : JSON.stringify(name)
       return `${which} is ${kindOf(one)}, which becomes {}; ${REMEDIES[tag] ?? 'convert it to plain data'}`
     }
+  }
+  return undefined
+}
+
+/** Describes the first NaN or infinity within a value that `JSON.stringify` has accepted, and that is therefore not circular. */
+function nonFiniteIn(given: unknown, name: string): string | undefined {
+  const { toJSON } = (typeof given === 'object' ? (given ?? {}) : {}) as { toJSON?: unknown }
+  const value: unknown = typeof toJSON === 'function' ? toJSON.call(given, name) : given
+  if (typeof value === 'number' || value instanceof Number) {
+    if (Number.isFinite(Number(value))) return undefined
+    const which = name === '' ? 'a value' : JSON.stringify(name)
+    return `${which} is ${Number(value)}, which becomes null; write null, or the number as a string`
+  }
+  if (typeof value !== 'object' || value === null) return undefined
+  const isList = Array.isArray(value) || ArrayBuffer.isView(value)
+  for (const key of Object.keys(value)) {
+    const field = (value as Record<string, unknown>)[key]
+    if (typeof field !== 'object' && (typeof field !== 'number' || Number.isFinite(field))) continue
+    const found = nonFiniteIn(field, isList ? name : key)
+    if (found !== undefined) return found
   }
   return undefined
 }

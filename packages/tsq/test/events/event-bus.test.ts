@@ -4,7 +4,9 @@ import { test, type TestContext } from 'node:test'
 import { until } from '@tsq/testing'
 import { z } from 'zod'
 
-import { Admin, EventBus, openBroker, Producer } from '../../src/index.ts'
+import { Admin, EventBus, openBroker, Producer, Queue } from '../../src/index.ts'
+
+const DAY_MS = 86_400_000
 
 async function open(t: TestContext) {
   const broker = await openBroker({ inMemory: true })
@@ -133,4 +135,50 @@ test('a handler that misses an id or a key of the body gets one warning', async 
   assert.equal(warnings.length, 2)
   assert.match(warnings[0]!, /^message.publishId .* shop\/audit .* json:\/id .*message.json\(\)/)
   assert.match(warnings[1]!, /^message.key .* json:\/order /)
+})
+
+test('an event can wait for days before its next run', async (t) => {
+  const { broker, bus } = await open(t)
+  const errors: Error[] = []
+  bus.on('error', (error) => errors.push(error))
+  let runs = 0
+  bus.consume('shop', 'mail', (message) => {
+    if (++runs === 1) message.requeue(3 * DAY_MS)
+  })
+  await bus.publish('shop', { order: 7 })
+  await broker.advance(3 * DAY_MS - 1_000)
+  assert.equal(runs, 1)
+  await broker.advance(2_000)
+  assert.deepEqual([runs, errors], [2, []])
+})
+
+test('a number that JSON cannot carry is refused wherever a value becomes JSON', async (t) => {
+  const { broker, bus, admin } = await open(t)
+  await using queue = new Queue('sums', { connection: broker, keepResults: true })
+  await using producer = new Producer({ nsqd: broker })
+  const values = [NaN, { lines: [{ total: -Infinity }] }, { toJSON: () => [Infinity] }]
+  for (const data of values) {
+    const refusal = /is (NaN|-?Infinity), which becomes null/
+    await assert.rejects(bus.publish('shop', data), refusal)
+    await assert.rejects(producer.publishJson('shop', data), refusal)
+    await assert.rejects(queue.add(data), refusal)
+    await assert.rejects(queue.schedule('daily', { every: '1d', data }), refusal)
+    const schedule = { topic: 'shop', every: '1d', body: [data] }
+    await assert.rejects(admin.setSchedule('daily', schedule), refusal)
+  }
+  await bus.publish('shop', { total: null, text: 'NaN', at: new Date(0) })
+
+  queue.on('error', () => {})
+  let progressError: unknown
+  queue.work(async (job) => {
+    try {
+      await job.updateProgress({ share: NaN })
+    } catch (error) {
+      progressError = error
+    }
+    return { mean: NaN }
+  })
+  const { id } = await queue.add({})
+  await assert.rejects(queue.result(id), /"mean" is NaN/)
+  assert.match(String(progressError), /"share" is NaN/)
 })

@@ -35,7 +35,7 @@ const ANY_JSON = 'a number, a string, a boolean, null, a Date, an array, an obje
 
 /** The types that a parameter or an option takes besides that of its sample, by its name. */
 const ALSO_TAKES: Readonly<Record<string, string>> = {
-  data: `${ANY_JSON}, NaN`,
+  data: ANY_JSON,
   value: ANY_JSON,
   progress: ANY_JSON,
   'outbox.publish body': ANY_JSON,

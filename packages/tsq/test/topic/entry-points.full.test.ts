@@ -31,7 +31,7 @@ interface Row {
 }
 
 const FLAGS = 'max_req_timeout = "1h"\nmax_msg_timeout = "15m"\n'
-const NO_UNIT = /ttl=60 has no unit/
+const NO_UNIT = /max_delay=60000 has no unit/
 const IN_FILE = { refusal: /partitions: applies to the whole cluster/ }
 
 const ROWS: readonly Row[] = [
@@ -47,8 +47,13 @@ const ROWS: readonly Row[] = [
     suffix: '#ephemeral',
     refusal: /protected: an ephemeral topic or channel is deleted/,
   },
+  { settings: { ttl: 3600 }, refusal: /add a unit, such as \\?"?3600s/ },
   // A command has only text, and refuses it without a unit.
-  { settings: { ttl: 60 }, warning: NO_UNIT, except: { command: { refusal: /add a unit/ } } },
+  {
+    settings: { max_delay: 60_000 },
+    warning: NO_UNIT,
+    except: { command: { refusal: /add a unit/ } },
+  },
   {
     settings: { max_attempts: 9, max_reported_attempts: 0 },
     warning: /go-nsq and pynsq finish a message unprocessed/,

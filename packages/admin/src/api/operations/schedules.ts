@@ -1,3 +1,5 @@
+import { jsonText } from '@tsq/protocol/calls'
+
 import { readAs } from '../../responses/fields.ts'
 import { INFO } from '../../responses/nodes.ts'
 import { SCHEDULE, type ScheduleBody, SCHEDULES } from '../../responses/schedules.ts'
@@ -49,7 +51,8 @@ export async function setSchedule(
     if (!Number.isFinite(value ?? 0)) invalid(`invalid ${field}: ${value}`)
   for (const [field, value] of Object.entries({ id: rest.id, maxRunTime }))
     if (typeof (value ?? '') !== 'string') invalid(`invalid ${field}: must be a string`)
-  const text = typeof body === 'string' ? body : JSON.stringify(body)
+  const text =
+    typeof body === 'string' || body === undefined ? body : jsonText('the body', body, invalid)
   const request = {
     method: 'PUT',
     path: '/schedule',

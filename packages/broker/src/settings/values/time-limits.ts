@@ -4,6 +4,8 @@ import { MAX_RUN_TIME_MS } from '@tsq/protocol'
 
 export const DEFAULT_MAX_MSG_TIMEOUT_MS = 900_000
 export const DEFAULT_MAX_REQ_TIMEOUT_MS = 3_600_000
+/** The highest `max_delay`. */
+const DEFAULT_MAX_POSTPONE_MS = 3_650 * 86_400_000
 
 /** Undefined for a flag that is not set. */
 export interface TimeFlags {
@@ -21,6 +23,14 @@ export function maxDeferMs(flags: TimeFlags, maxDelayMs = 0): number {
 /** The longest delay of a REQ. */
 export function maxRequeueMs(flags: TimeFlags, maxDelayMs = 0): number {
   return limitOf(maxDelayMs, flags.maxReqTimeoutMs, DEFAULT_MAX_REQ_TIMEOUT_MS)
+}
+
+/**
+ * The longest delay of a consumer with leases, as tsq's libraries and HTTP consumers have. NSQ's clients have none, so the
+ * flag's default, which is NSQ's, need not apply.
+ */
+export function maxPostponeMs(flags: TimeFlags, maxDelayMs = 0): number {
+  return limitOf(maxDelayMs, flags.maxReqTimeoutMs, DEFAULT_MAX_POSTPONE_MS)
 }
 
 /** How long TOUCH can keep a message in flight. */

@@ -7,7 +7,7 @@ import {
   maxDeferMs,
   maxInFlightMs,
   maxOwnRunMs,
-  maxRequeueMs,
+  maxPostponeMs,
   PublishFailure,
   SettingsError,
   type TimeFlags,
@@ -149,7 +149,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     settings: { ...effective.view().settings, ...effective.view(channel).settings },
     limits: {
       max_delay: Math.floor(maxDeferMs(flags, maxDelayMs)),
-      max_requeue_delay: Math.floor(maxRequeueMs(flags, maxDelayMs)),
+      max_requeue_delay: Math.floor(maxPostponeMs(flags, maxDelayMs)),
       max_run_time: Math.floor(maxInFlightMs(flags, effective.forChannel(channel).maxRunTimeMs)),
       max_own_run_time: Math.floor(maxOwnRunMs(flags)),
     },

@@ -27,7 +27,7 @@ import {
 import type { HttpHost } from '../host.ts'
 import { type Batch, checkBinary, splitLines } from './mpub-body.ts'
 import { channelOf, checkDeclared, checkExisting, paramsOf, topicOf } from '../params.ts'
-import { PublishWarnings } from './publish-warnings.ts'
+import { invalidArg } from '../spec/parameter.ts'
 import { takenIdError } from './taken-ids.ts'
 
 const pub = paramsOf('POST /pub')
@@ -38,12 +38,12 @@ const PUB_HEADERS: readonly HeaderParameter[] = [
   { header: '##id', read: pub.id },
   { header: SKIP_HEADER, read: (request) => (pub.skip_if_taken(request) ? 'true' : undefined) },
   { header: '##ttl', read: pub.ttl },
-  { header: '##priority', read: pub.priority },
+  { header: '##priority', read: (request) => pub.priority(request) || undefined },
 ]
 const MPUB_HEADERS: readonly HeaderParameter[] = [
   { header: '##key', read: mpub.key },
   { header: '##ttl', read: mpub.ttl },
-  { header: '##priority', read: mpub.priority },
+  { header: '##priority', read: (request) => mpub.priority(request) || undefined },
 ]
 /** A batch of up to this many bytes is published at once, a larger one in time slices. */
 const SHORT_BYTES = 64 * 1024
@@ -51,7 +51,6 @@ const SHORT_BYTES = 64 * 1024
 export function publishRoutes(nsqd: HttpHost): Route[] {
   const { options } = nsqd
   const limits = limitsOf(nsqd)
-  const warnings = new PublishWarnings(nsqd.logger)
   const onError = refusalRecorder(nsqd)
   return [
     {
@@ -69,8 +68,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         const hasEvents = pub.durable(request)
         if (pub.declared(request)) checkDeclared(nsqd, name)
         checkExisting(nsqd, name, pub.existing(request))
-        warnings.checkTtl(request, name)
-        const delayMs = delayOf(request, name, warnings)
+        const delayMs = delayOf(request)
         if (delayMs !== 0) checkDefer(delayMs, limits.maxDeferMs(name))
         const keepsTrace = nsqd.broker.keepsTraces(name)
         const extended = withHeadersOf(
@@ -82,6 +80,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
           name,
           extMessage,
         )
+        const wantsId = pub.answer(request) === true
         const channel = pub.channel(request)
         if (channel !== undefined) {
           if (delayMs > 0) throw new HttpError(400, 'INVALID_DEFER')
@@ -94,7 +93,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
             ? topic.intake.publish(body, 0, body.length, delayMs)
             : publishExtMessage(topic, extended, 0, extended.length, delayMs || undefined),
         )
-        const sequence = pub.answer(request) ? storedSequenceOf(topic, next) : undefined
+        const sequence = wantsId ? storedSequenceOf(topic, next) : undefined
         const mayBeTaken = topic.intake.wasTaken || topic.isTaken !== undefined
         const taken = extended !== undefined && mayBeTaken ? TakenIds.ofLast(topic) : undefined
         return acknowledged(nsqd, topic, from, sequence, taken)
@@ -110,8 +109,6 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
       onError,
       handle: (request) => {
         const name = mpub.topic(request)
-        warnings.checkTtl(request, name)
-        warnings.checkBatch(request, name)
         const publishing = publishBody(nsqd, limits, name, request)
         return request.body.length > SHORT_BYTES
           ? nsqd.slicer.run(publishing).then((outcome) => outcome)
@@ -135,19 +132,12 @@ export function refusalRecorder(nsqd: HttpHost): NonNullable<Route['onError']> {
   }
 }
 
-/**
- * Reads `defer`, or else `delay`, which is what the consumers' routes and `tsq pub` call it. NSQ ignores `delay`,
- * so a value that is not a duration is only logged. A duration is applied or refused like `defer`.
- */
-function delayOf(request: HttpRequest, topic: TopicName, warnings: PublishWarnings): number {
-  const { query } = request
+/** Reads `defer`, or else `delay`, which is what the consumers' routes call it. */
+function delayOf(request: HttpRequest): number {
   const delayMs = pub.delay(request)
-  if (!query.has('delay')) return pub.defer(request)
-  if (query.has('defer')) warnings.delayIgnored(topic, 'beside defer')
-  else if (delayMs === undefined)
-    warnings.delayIgnored(topic, 'unless it is a duration with a unit, such as 30s')
-  else return delayMs
-  return pub.defer(request)
+  if (delayMs === undefined) return pub.defer(request)
+  if (request.query.has('defer')) throw invalidArg('delay', 'omitted beside defer')
+  return delayMs
 }
 
 /** The topic that the request names; empty if it names none, or its query is malformed. */

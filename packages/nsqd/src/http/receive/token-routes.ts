@@ -1,6 +1,6 @@
 // The routes by which a consumer responds to messages and renews their leases.
 
-import { maxRequeueMs, type RequeueKind } from '@tsq/broker'
+import { maxPostponeMs, type RequeueKind } from '@tsq/broker'
 import type { LeaseAction } from '@tsq/cluster'
 import { HttpError, HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
 import { formatDuration, truncateReqError } from '@tsq/protocol'
@@ -127,7 +127,7 @@ export function tokenRoutes(consumers: HttpConsumers): Route[] {
 function checkTimes(host: ReceiveHost, origin: Origin, action: LeaseAction): void {
   if (action.renew?.by !== undefined) checkLease(host, origin, action.renew.by.msgTimeoutMs)
   if (action.requeue === undefined) return
-  const limitMs = maxRequeueMs(host.options, host.broker.maxDelayOf(origin.topic))
+  const limitMs = maxPostponeMs(host.options, host.broker.maxDelayOf(origin.topic))
   if (action.requeue.delayMs <= Math.max(limitMs, 1)) return
   const cause = "see the topic's max_delay and nsqd's --max-req-timeout"
   throw invalidArg('delay', `at most ${formatDuration(limitMs)} (${cause})`)

@@ -102,23 +102,15 @@ export const defer: Defaulted<number> = {
   },
   absent: () => 0,
 }
-/**
- * In milliseconds. Undefined for anything but a duration with a unit: NSQ ignores this parameter,
- * so such a value is logged and not refused.
- */
-export const delay: Parameter<number | undefined> = {
-  kind: 'duration',
+/** In milliseconds. A bare number is refused, because other brokers read it as seconds. */
+export const delay: Parameter<number> = {
+  ...duration(
+    'Like `defer`, but it needs a unit, and cannot be given beside `defer`. Prefer `defer`.',
+  ),
   isDeprecated: true,
-  schema: text(
-    'Like `defer`, if it is a duration with a unit. Otherwise, or beside `defer`, it is ignored with a warning in the log. Prefer `defer`.',
-  ).schema,
-  parse: (given) => {
-    const ms = parseDuration(given) ?? -1
-    return ms >= 0 ? Math.floor(ms) : undefined
-  },
 }
 /** The value of the header. Anything but a duration is passed on, for the header validation to check. */
-export const ttl: Parameter<string> = {
+export const ttlInMs: Parameter<string> = {
   kind: 'duration',
   schema: text(
     'How long the message may wait before it expires, as a duration (`1d`) or in milliseconds.',
@@ -126,6 +118,16 @@ export const ttl: Parameter<string> = {
   parse: (given) => {
     const ms = parseDuration(given)
     return ms === undefined ? given : String(Math.round(ms))
+  },
+}
+/** For the routes that people call by hand. A number that was meant as seconds would expire the message at once. */
+export const ttl: Parameter<string> = {
+  kind: 'duration',
+  schema: text('How long the message may wait before it expires, as a duration such as `1d`.')
+    .schema,
+  parse: (given, name, request) => {
+    if (!/^[1-9]\d{0,11}$/.test(given)) return ttlInMs.parse(given, name, request)
+    throw invalidArg(name, `a duration with a unit, such as ${given}s or ${given}ms`)
   },
 }
 /** True for this word. Any other value is the same as none. */

@@ -26,9 +26,9 @@ nsqd serves these routes on \`--http-address\` (port 4151) and \`--https-address
 \`cluster=true\` on [the whole cluster](#in-a-cluster). [nsqd-openapi.json](nsqd-openapi.json)
 describes the same routes in OpenAPI 3.1.
 
-Parameters go in the query string; [consumers](http-consumers.md) may also send them in the body. A route that discards messages refuses a selector or \`dry_run\` that it would not
-honour. **NSQ ignores unknown parameters**, so check \`features\` in \`/info\` before you rely on
-\`dry_run\` or \`keep_unread\`. A route that NSQ lacks refuses an invalid value of any of its parameters, even one that the request does not need.
+Parameters go in the query string; [consumers](http-consumers.md) may also send them in the body. A route refuses a parameter that it would not honour, and an invalid value even if the request does not need it.
+The routes that NSQ has too, and the probes, only log a name that means nothing to any route, since proxies and NSQ's clients add such parameters.
+**NSQ ignores unknown parameters**, so check \`features\` in \`/info\` before you rely on \`dry_run\` or \`keep_unread\`.
 
 With [users](../guides/run/security.md#users), which imply \`--http-auth\`, a route needs the permission listed, or any valid secret if none is listed.
 After \`NOT_REPLICATED\` or \`NOT_SAVED\` a change may be in effect on this node without being durable yet.

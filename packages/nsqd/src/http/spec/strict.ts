@@ -10,9 +10,9 @@ import {
   type RouteInput,
 } from '@tsq/daemon'
 
-import { PUB_ONLY } from '../publish/publish-warnings.ts'
 import type { Endpoint } from './endpoint.ts'
 import { endpointOf } from './endpoints.ts'
+import { hasMeaning } from './known-names.ts'
 
 const MAX_NAME_SHOWN = 64
 
@@ -24,14 +24,11 @@ export function inputOf(route: Route): RouteInput {
   for (const [name, { understood }] of Object.entries(parameters)) {
     if (understood !== undefined) values[name] = understood
   }
-  // These have a warning of their own.
-  if (route.path === '/mpub') query.push(...Object.keys(PUB_ONLY))
   return { query, values, ...(body !== undefined && { body: 'any' }) }
 }
 
 export function strict(route: Route): Route {
   const endpoint = endpointOf(route)
-  if (endpoint.refuses === undefined) return route
   const known = new Set(Object.keys({ ...endpoint.required, ...endpoint.optional }))
   return {
     ...route,
@@ -51,15 +48,18 @@ function isPlainlyValid(
   if (body === undefined && request.body.length > 0) return false
   // A route without a topic does not refuse a malformed query here.
   if (required?.['topic'] === undefined) return false
-  const { query } = request
-  for (const name of query.names()) if (!known.has(name)) return false
-  return query.conflicting === undefined
+  try {
+    const { query } = request
+    for (const name of query.names()) if (!known.has(name)) return false
+    return query.conflicting === undefined
+  } catch {
+    // The route refuses a malformed query, in the order of NSQ's checks.
+    return true
+  }
 }
 
-function checkParameters(
-  request: HttpRequest,
-  { required, optional, refuses, body }: Endpoint,
-): void {
+function checkParameters(request: HttpRequest, endpoint: Endpoint): void {
+  const { required, optional, refuses, body } = endpoint
   const known = Object.keys({ ...required, ...optional })
   // A malformed query or a missing topic keeps NSQ's error.
   if (required?.['topic'] !== undefined && !request.query.has('topic')) return
@@ -67,7 +67,9 @@ function checkParameters(
     // `_` is the usual cache buster.
     if (refuses === 'all') return name !== '_'
     if (/^dry/i.test(name) || nearest(name, ['dry_run']) !== undefined) return true
-    return refuses === 'selectors' && value !== '' && isSelectorName(name)
+    if (value === '') return false
+    if (refuses === 'selectors' && isSelectorName(name)) return true
+    return endpoint.tolerates?.(name, value) !== true && hasMeaning(name, known)
   }
   const query = new URLSearchParams(/\?(.*)/.exec(request.url)?.[1])
   for (const [name, value] of query) {

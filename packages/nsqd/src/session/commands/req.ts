@@ -1,4 +1,4 @@
-import { maxRequeueMs, type RequeueKind } from '@tsq/broker'
+import { maxPostponeMs, maxRequeueMs, type RequeueKind } from '@tsq/broker'
 import {
   MAX_REQ_STACK_BYTES,
   ProtocolError,
@@ -32,9 +32,8 @@ export function req(session: CommandContext, input: Input): number {
   const settings = subscriber.channel?.settings
   const hasBackoff = settings?.retry !== 'off' || settings.messageRetries
   const usesRetry = hasFlag(input, 'default') && hasBackoff
-  const waitMs = usesRetry
-    ? 0
-    : Math.min(delayMs, maxRequeueMs(options, subscriber.channel?.maxDelayMs))
+  const limitOf = subscriber.holder === undefined ? maxRequeueMs : maxPostponeMs
+  const waitMs = usesRetry ? 0 : Math.min(delayMs, limitOf(options, subscriber.channel?.maxDelayMs))
   const outcome = subscriber.requeue(input.bytes, input.from(1), waitMs, kindOf(input))
   return reportOutcome(session, input, 'REQ', outcome)
 }

@@ -1,4 +1,10 @@
-import { type LeaseHolder, maxInFlightMs, maxOwnRunMs, maxRequeueMs } from '@tsq/broker'
+import {
+  type LeaseHolder,
+  maxInFlightMs,
+  maxOwnRunMs,
+  maxPostponeMs,
+  maxRequeueMs,
+} from '@tsq/broker'
 import { DEFAULT_LEASE_GRACE_MS, isHolderId, ProtocolError } from '@tsq/protocol'
 
 import { requiresAuth } from '../../auth/options.ts'
@@ -175,7 +181,9 @@ export function negotiate(
     ...responseOf(identity, upgrades, options),
     ...(fields.boolean('requeue_flags') ? { requeue_flags: true } : {}),
     ...(fields.boolean('dead_letters') ? { dead_letters: true } : {}),
-    ...(fields.boolean('limits') ? { limits: limitsOf(options) } : {}),
+    ...(fields.boolean('limits')
+      ? { limits: limitsOf(options, identity.holder !== undefined) }
+      : {}),
     ...(identity.takesPartitionTags ? { partition_tags: true } : {}),
     ...(identity.takesFastHeartbeats ? { fast_heartbeats: true } : {}),
     ...(identity.numbersBatches ? { numbered_batches: true } : {}),
@@ -209,9 +217,9 @@ function holderIn(fields: IdentifyFields, options: NsqdOptions): LeaseHolder | u
 }
 
 /** What a client cannot learn otherwise: a longer REQ delay is shortened silently, and a larger publish ends the connection. */
-function limitsOf(options: NsqdOptions): object {
+function limitsOf(options: NsqdOptions, hasLeases: boolean): object {
   return {
-    max_req_timeout: Math.floor(maxRequeueMs(options)),
+    max_req_timeout: Math.floor(hasLeases ? maxPostponeMs(options) : maxRequeueMs(options)),
     max_msg_size: options.maxMsgSize,
     max_body_size: options.maxBodySize,
   }

@@ -111,9 +111,14 @@ void test('ambiguous numbers are refused, or reported as understood', async (t) 
   const refused = await call(nsqd.httpAddress, 'PUT', PATH, '{"max_depth":10.000}')
   assert.equal(refused.status, 400)
   assert.match(refused.body, /10\.000.*omit thousands separators/)
-  const [, response] = await put(nsqd, PATH, { ttl: 3600, retain_bytes: '1.000MB' })
+  for (const name of ['ttl', 'retain_for', 'keep_dead_for', 'dedupe_for', 'max_run_time']) {
+    const bare = await call(nsqd.httpAddress, 'PUT', PATH, JSON.stringify({ [name]: 3600 }))
+    assert.equal(bare.status, 400)
+    assert.match(bare.body, new RegExp(`${name}=3600: add a unit`))
+  }
+  const [, response] = await put(nsqd, PATH, { max_delay: 3600, retain_bytes: '1.000MB' })
   assert.deepEqual((response as { warnings: string[] }).warnings, [
-    'ttl=3600 has no unit and is read as milliseconds: 3.6s. Write "3600s" for seconds',
+    'max_delay=3600 has no unit and is read as milliseconds: 3.6s. Write "3600s" for seconds',
     'retain_bytes=1.000MB is read as 1MB: "." is a decimal point, not a thousands separator',
   ])
 })

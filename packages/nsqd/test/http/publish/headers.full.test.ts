@@ -73,7 +73,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     const target = '/pub?topic=t&key=c%C3%A97&id=order-17&ttl=1m30s'
     const headers = { 'X-NSQExt-TraceParent': '00-1-2-01', traceparent: 'not asked for' }
     assert.equal(await publish(nsqd, target, 'all', headers), '200 OK')
-    assert.equal(await publish(nsqd, '/pub?topic=t&ttl=250', 'some'), '200 OK')
+    assert.equal(await publish(nsqd, '/pub?topic=t&ttl=250ms', 'some'), '200 OK')
     assert.equal(
       await publish(nsqd, '/pub?topic=t&key', 'bad').then((text) => text.slice(0, 3)),
       '400',
@@ -231,7 +231,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     const cases: [target: string, headers: Headers, response: string][] = [
       ['/pub?topic=t&ttl=soon', {}, '400 INVALID_HEADER header ##ttl must be a string of 10 to'],
       ['/pub?topic=t&id=', {}, '400 INVALID_HEADER header ##id must be a string of 1 to 256'],
-      ['/mpub?topic=t&ttl=1', {}, '400 INVALID_HEADER header ##ttl must be'],
+      ['/mpub?topic=t&ttl=1ms', {}, '400 INVALID_HEADER header ##ttl must be'],
       ['/pub?topic=t', { 'x-nsqext-a.b': '1' }, '400 INVALID_HEADER header names may only have'],
       [
         '/pub?topic=t',

@@ -211,21 +211,6 @@ void test('/pub with a channel delivers to that channel only', async (t) => {
   )
 })
 
-test('a ttl without a unit and the parameters that /mpub ignores are logged once', async (t) => {
-  const lines: string[] = []
-  const nsqd = await runNsqd(t, {}, (line) => lines.push(line))
-  for (const target of ['/pub?ttl=1h', '/pub?ttl=3600', '/mpub?ttl=60&id=k', '/mpub?id=k']) {
-    assert.equal((await call(nsqd.httpAddress, 'POST', `${target}&topic=t`, 'x')).body, 'OK')
-  }
-  assert.deepEqual(
-    lines.flatMap((line) => /TOPIC\(t\): (.*) \(logged once/.exec(line)?.[1] ?? []),
-    [
-      'ttl=3600 has no unit and is read as milliseconds: 3.6s',
-      '/mpub ignores the parameter id: one id for a batch would make its messages duplicates; use /pub',
-    ],
-  )
-})
-
 test('/mpub applies key to every message', async (t) => {
   const nsqd = await runNsqd(t)
   for (const key of ['k', ''])
@@ -237,16 +222,16 @@ test('/mpub applies key to every message', async (t) => {
   )
 })
 
-test('/mpub delivers at once despite defer, as NSQ does, and logs that', async (t) => {
+test('/mpub ignores a defer of less than a second, as NSQ does, and logs that', async (t) => {
   const lines: string[] = []
   const nsqd = await runNsqd(t, {}, (line) => lines.push(line))
   await call(nsqd.httpAddress, 'POST', '/topic/create?topic=t')
   await call(nsqd.httpAddress, 'POST', '/channel/create?topic=t&channel=c')
-  for (const query of ['defer=600000', 'defer=10m&key=k', 'defer=x'])
+  for (const query of ['defer=0', 'defer=999', 'defer='])
     assert.equal((await call(nsqd.httpAddress, 'POST', `/mpub?topic=t&${query}`, 'a')).body, 'OK')
   const { body } = await call(nsqd.httpAddress, 'GET', '/peek?topic=t&channel=c&state=waiting')
   assert.equal(JSON.parse(body).messages.length, 3)
-  assert.equal(lines.filter((line) => line.includes('/mpub ignores the parameter defer')).length, 1)
+  assert.equal(lines.filter((line) => line.includes('parameter "defer" is ignored')).length, 1)
 })
 
 test('a trace context that does not fit is left out', async (t) => {

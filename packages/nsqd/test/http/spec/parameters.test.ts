@@ -7,7 +7,7 @@ import { lookupRoutes } from '../../../src/gossip/routes.ts'
 import { withClusterScope } from '../../../src/http/cluster/cluster-routes.ts'
 import { nsqdRoutes } from '../../../src/http/routes.ts'
 import { endpointOf } from '../../../src/http/spec/endpoints.ts'
-import { call, post } from '../../support/http.ts'
+import { post } from '../../support/http.ts'
 import { runNsqd } from '../../support/nsqd.ts'
 
 const ID = '0'.repeat(16)
@@ -103,9 +103,11 @@ test('every declared parameter is read through its parser in the table', async (
       if (route.path === '/postpone') query.set('delay', '0')
       if (name === 'unlisted') query.delete('channel')
       // A position belongs to one node, unless the topic is partitioned.
-      if (name === 'cluster' || name === 'request_id') query.delete('from')
-      // With a position, the request says itself which messages the channel gets.
-      if (name === 'discard') query.delete('from')
+      // With a position, the request also says itself which messages the channel gets.
+      if (name === 'cluster' || name === 'request_id' || name === 'discard')
+        for (const other of ['from', 'except']) query.delete(other)
+      // It excludes `defer`.
+      if (route.path === '/pub' && name !== 'delay') query.delete('delay')
       if (name === 'cluster' && route.path === '/channel/seek') continue
       const parse = t.mock.method(parameter, 'parse', () => {
         throw HttpError.withoutCode(418, name)
@@ -119,30 +121,6 @@ test('every declared parameter is read through its parser in the table', async (
   }
   assert.deepEqual(unread, [])
   assert.ok(checked > 100)
-})
-
-test('a parameter that a successful request has not used is logged once a minute', async (t) => {
-  const lines: string[] = []
-  const nsqd = await runNsqd(t, {}, (line) => lines.push(line))
-  for (const target of [
-    '/topic/create?topic=t&cluster=true',
-    `/channel/create?topic=t&channel=c&except=${ID}-${ID}`,
-    '/topic/empty?topic=t&dry_run=true&cluster=maybe',
-    '/topic/empty?topic=t&dry_run=true&cluster=perhaps',
-  ]) {
-    await post(nsqd, target)
-  }
-  assert.equal(
-    (await call(nsqd.httpAddress, 'POST', '/topic/pause?topic=t&cluster=maybe')).status,
-    400,
-  )
-  assert.deepEqual(
-    lines.flatMap((line) => /HTTP: (POST .*) \(logged once a minute\)/.exec(line)?.[1] ?? []),
-    [
-      'POST /channel/create: parameter "except" is ignored without from',
-      'POST /topic/empty: parameter "cluster" is ignored here, and its value is invalid',
-    ],
-  )
 })
 
 test('a tombstone is passed on unless it was relayed', async () => {

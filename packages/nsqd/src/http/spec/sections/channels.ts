@@ -13,6 +13,7 @@ import {
 import {
   discarding,
   FOR_QUEUES,
+  isTarget,
   NO_CHANNEL,
   onChannel,
   PROTECTED,
@@ -33,7 +34,7 @@ const pausing = {
   ...onChannel,
   notes: `${FOR_QUEUES}.`,
   isForQueues: true,
-  refuses: 'dry_run',
+  tolerates: isTarget,
 } as const
 
 export const CHANNELS = {

@@ -30,6 +30,7 @@ const settling = {
 
 export const DEAD_LETTERS = {
   'GET /dead/list': {
+    refuses: 'all',
     summary: 'List dead letters, oldest first',
     permission: 'subscribe',
     required: topicAndChannel,

@@ -32,7 +32,7 @@ import {
   state,
   topic,
   ttl,
-  word,
+  ttlInMs,
 } from '../parameters.ts'
 import {
   BYTES,
@@ -48,9 +48,12 @@ import {
 
 const BY_PUBLISH_ID =
   'Give either `id` or `publish_id`. If the topic has `track_ids`, a request by `publish_id` needs only the permission to publish.'
-/** NSQ ignores this parameter, so no value is refused. A channel with `priorities` logs an invalid one. */
-const priority = textIfAny(
-  'An integer, 0 by default. A channel with the setting `priorities` delivers the lowest first. It counts any other value as 0, and logs a warning.',
+const priority = checked(
+  text(
+    'An integer, 0 by default. A channel with the setting `priorities` delivers the lowest first.',
+  ).schema,
+  (given) => (/^(?:[+-]?\d+)?$/.test(given) ? given : undefined),
+  'an integer',
 )
 const DURABLE =
   'With `durable=true`, the messages are events. From then on the topic is synced, or replicated on a node that replicates, unless it states another `durability`.'
@@ -90,8 +93,11 @@ export const MESSAGES = {
         channel,
         'Deliver the message to this channel only. This cannot be combined with `defer`.',
       ),
-      answer: word(
-        'With `answer=id`, the response is the message id instead of `OK`, except for a duplicate.',
+      answer: checked(
+        text(
+          'With `answer=id`, the response is the message id instead of `OK`, except for a duplicate.',
+        ).schema,
+        (given) => given === 'id' || undefined,
         'id',
       ),
       headers_json: checked(
@@ -101,8 +107,8 @@ export const MESSAGES = {
         parseHeaders,
         'a JSON object of strings',
       ),
-      declared: word(DECLARED_ONLY, 'true'),
-      durable: word(DURABLE, 'true'),
+      declared: flag(DECLARED_ONLY),
+      durable: flag(DURABLE),
       existing: anyText(EXISTING_ONLY),
     },
     body: BYTES,
@@ -118,7 +124,8 @@ export const MESSAGES = {
   'POST /mpub': {
     summary: 'Publish a batch',
     notes:
-      'The body has one message per line. Empty lines are skipped. `key`, `ttl` and `priority` apply to every message. The other parameters of `/pub`, such as `defer`, are ignored with a warning in the log.',
+      'The body has one message per line. Empty lines are skipped. `key`, `ttl` and `priority` apply to every message. The other parameters of `/pub` are refused: use `/pub/batch` for them. As in NSQ, a `defer` of less than 1000 milliseconds is ignored.',
+    tolerates: (name, value) => name === 'defer' && /^\d{1,3}$/.test(value),
     isBodyOptional: true,
     permission: 'publish',
     required: { topic },
@@ -133,7 +140,7 @@ export const MESSAGES = {
       key: textIfAny('The key by which `order_by` and `fair_by` group messages.'),
       ttl,
       priority,
-      durable: word(DURABLE, 'true'),
+      durable: flag(DURABLE),
     },
     body: BYTES,
     returns: [TEXT],
@@ -193,6 +200,7 @@ export const MESSAGES = {
     },
   },
   'GET /peek': {
+    refuses: 'all',
     summary: 'Show messages without consuming them',
     permission: 'subscribe',
     required: { topic: peekedTopic },
@@ -332,7 +340,7 @@ export const MESSAGES = {
       ),
       defer,
       key: anyText('The key by which `order_by` and `fair_by` group messages.'),
-      ttl,
+      ttl: ttlInMs,
       existing: anyText(`${EXISTING_ONLY} Needs the feature \`replace_existing\`.`),
       ...ifStandalone,
     },

@@ -5,7 +5,7 @@ import { text } from '@tsq/admin/fields'
 import type { Section } from '../endpoint.ts'
 import { anyText, flag, goBoolean, matching, textIfAny } from '../parameter.ts'
 import { dryRun, option, word } from '../parameters.ts'
-import { NOT_REPLICATED, plainText, TEXT } from './shared.ts'
+import { isTarget, NOT_REPLICATED, plainText, TEXT } from './shared.ts'
 
 export const OPERATIONS = {
   'GET /ping': {
@@ -44,6 +44,7 @@ export const OPERATIONS = {
     returns: ['Info'],
   },
   'GET /stats': {
+    tolerates: isTarget,
     summary: 'Show depths, counters and clients',
     optional: {
       format: word('`json` selects a JSON response. Any other value selects text.', 'json', 'text'),
@@ -127,7 +128,6 @@ export const OPERATIONS = {
     permission: 'operate',
     notes: 'The body is a log level or a JSON array of addresses.',
     required: { opt: option(['log_level', 'nsqlookupd_tcp_addresses']) },
-    refuses: 'dry_run',
     body: TEXT,
     returns: ['application/json'],
     errors: { 400: 'INVALID_OPTION INVALID_VALUE', 413: 'INVALID_VALUE' },

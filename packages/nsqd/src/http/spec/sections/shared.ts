@@ -37,3 +37,8 @@ export const EXISTING_ONLY =
 
 export const DECLARED_ONLY =
   'With `declared=true`, the request is refused unless a queue has declared the topic, so that it cannot create a deleted topic without its settings. Needs the feature `queues`.'
+
+/** Scripts for NSQ send one query to the routes for a topic and for its channel, and NSQ reads the first of each name. */
+export function isTarget(name: string): boolean {
+  return name === 'topic' || name === 'channel'
+}

@@ -16,6 +16,7 @@ import {
 } from '../parameters.ts'
 import {
   discarding,
+  isTarget,
   NO_CHANNEL,
   NO_TOPIC,
   NOT_DURABLE,
@@ -34,7 +35,7 @@ const onTopic = {
 const pausing = {
   ...onTopic,
   required: { topic: { ...anyTopic, schema: topic.schema } },
-  refuses: 'dry_run',
+  tolerates: isTarget,
 } as const
 
 export const TOPICS = {
@@ -42,7 +43,7 @@ export const TOPICS = {
     summary: 'Create a topic',
     ...onTopic,
     permission: 'publish',
-    refuses: 'dry_run',
+    tolerates: isTarget,
     errors: { 503: 'NOT_REPLICATED EXITING' },
   },
   'POST /topic/delete': {
@@ -81,6 +82,7 @@ export const TOPICS = {
   },
   'POST /topic/unpause': { summary: 'Resume a topic', ...pausing },
   'GET /channel/keys': {
+    refuses: 'all',
     summary: 'List the keys of a channel that have the most messages waiting',
     notes: 'The keys are those of `fair_by`, or of `order_by` if the channel has no `fair_by`.',
     permission: 'subscribe',
@@ -90,6 +92,7 @@ export const TOPICS = {
     errors: NO_CHANNEL,
   },
   'GET /topic/settings': {
+    refuses: 'all',
     summary: 'Show the settings of a topic or channel',
     permission: 'publish',
     required: { topic },
