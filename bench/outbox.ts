@@ -66,7 +66,7 @@ await client.end()
 async function drain(key: string, rows: number): Promise<{ perSecond: number; micros: number }> {
   const topic = nsqd.uniqueTopicName()
   await nsqd.createTopic(topic, 'unread')
-  await nsqd.configureTopic(topic, { dedupe_by: 'id' })
+  await nsqd.configureTopic(topic, { dedupe_by: 'id', order_by: 'off' })
   await client.query(
     `INSERT INTO tsq_outbox (topic, key, body) SELECT $1, ${key}, repeat('x', ${BODY_BYTES}) FROM generate_series(1, ${rows}) AS n`,
     [topic],

@@ -224,3 +224,14 @@ func TestAConsumerCanBePausedAndResized(t *testing.T) {
 	stop()
 	equal(t, consumer.Connected(), false)
 }
+
+func TestAnEventsKeyNeedsAnOrder(t *testing.T) {
+	s := newStage(t, nil)
+	topic, keyed := tsq.NewTopic[int](s.client, "shop"), tsq.PublishOptions{Key: "ann"}
+	_, err := topic.Publish(background, 1, &keyed)
+	says(t, err, "the key orders nothing")
+	_, err = topic.PublishBulk(background, []tsq.NewEvent[int]{{Data: 1}, {Data: 2, Options: keyed}})
+	says(t, err, "the key orders nothing")
+	equal(t, s.client.Declare(background, "shop", "billing", tsq.Settings{"order_by": "key"}), nil)
+	equal(t, must(topic.Publish(background, 1, &keyed)).Status, tsq.StatusAdded)
+}

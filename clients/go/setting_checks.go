@@ -105,7 +105,6 @@ type effect struct {
 
 var effects = []effect{
 	{"ID", []string{"dedupe_by"}, func(o *PublishOptions) bool { return o.ID != "" }},
-	{"Key", []string{"order_by", "fair_by"}, func(o *PublishOptions) bool { return o.Key != "" }},
 	{"Priority", []string{"priorities"}, func(o *PublishOptions) bool { return o.Priority != 0 }},
 	{"Attempts", []string{"message_retries"}, func(o *PublishOptions) bool { return o.Attempts != 0 }},
 	{"Retry", []string{"message_retries"}, func(o *PublishOptions) bool { return o.Retry != "" }},

@@ -59,7 +59,7 @@ type PublishOptions struct {
 	ID string
 	// SkipIfTaken makes the message a duplicate if its ID is taken, even by other content.
 	SkipIfTaken bool
-	// Key is the key for the settings order_by and fair_by. A queue that has neither refuses it.
+	// Key is the key for the settings order_by and fair_by. A queue or a topic that has neither refuses it.
 	Key string
 	// Delay is how long the message waits. A negative one counts as none.
 	Delay time.Duration

@@ -91,7 +91,11 @@ export async function listHttp(): Promise<string[]> {
     (await get(nsqlookupd, '/channels?topic=t')).includes('"c"'),
   )
   await fetch(`http://${nsqd.httpAddress}/channel/pause?topic=t&channel=c`, { method: 'POST' })
-  await fetch(`http://${nsqd.httpAddress}/pub?topic=t&key=k`, { method: 'POST', body: 'body' })
+  await fetch(`http://${nsqd.httpAddress}/pub?topic=t`, {
+    method: 'POST',
+    headers: { 'x-nsqext-##key': 'k' },
+    body: 'body',
+  })
   await using nsqadmin = await Nsqadmin.start({
     httpAddress: ANY_PORT,
     lookupdHttpAddresses: [nsqlookupd.httpAddress],

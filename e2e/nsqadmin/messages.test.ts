@@ -23,6 +23,7 @@ describe('publishing and cancelling in a browser', () => {
       await node.postOk('/topic/create?topic=orders')
       await node.postOk('/channel/create?topic=orders&channel=billing')
       await node.postOk('/channel/create?topic=orders&channel=audit')
+      await node.configureTopic('orders', { order_by: 'off' })
     }
     browser = await launchBrowser()
     page = await browser.newPage({ reducedMotion: 'reduce' })

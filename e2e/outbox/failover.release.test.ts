@@ -50,7 +50,8 @@ for (const [name, { isPooled, disrupt }] of Object.entries(DISRUPTIONS)) {
       )
       await using nsqd = await NsqdProcess.start()
       await nsqd.createTopic('orders', 'all')
-      await nsqd.configureTopic('orders', { dedupe_by: 'id', dedupe_for: '1h' })
+      // Without an order for consumers, the test sees the order in which the rows were stored.
+      await nsqd.configureTopic('orders', { dedupe_by: 'id', dedupe_for: '1h', order_by: 'off' })
       await using first = await startRelay(servers.url, nsqd)
       await using second = await startRelay(servers.url, nsqd)
       const depth = async () => (await nsqd.channel('orders', 'all'))!.depth

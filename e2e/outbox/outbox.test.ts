@@ -63,6 +63,7 @@ test(
     assert.match((await command('create', 'public.order')).out, /^created/)
     await using db = await connect(url)
     await using nsqd = await NsqdProcess.start({ flags: ['--max-msg-size=1000'] })
+    await nsqd.configureTopic('t', { order_by: 'off' })
     await nsqd.createTopic('t', 'c')
     const outbox = new Outbox({ table: 'order' })
     const insert = (columns: string, values: string) =>
@@ -154,6 +155,7 @@ test('a row that is deferred beyond the limit waits until it is within it', { sk
   await using db = await connect(url)
   await db.query((await outboxCommand('create', '--print', '--table=far')).out)
   await using nsqd = await NsqdProcess.start({ flags: ['--max-defer-timeout=1h'] })
+  await nsqd.configureTopic('t', { order_by: 'off' })
   await nsqd.createTopic('t', 'c')
   // More than a batch, so they must not be selected again.
   await db.query(`INSERT INTO far (topic, key, body, deliver_at, created_at)

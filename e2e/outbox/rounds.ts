@@ -36,7 +36,8 @@ export async function runRounds({ seed, rounds, ackAfter }: Kills): Promise<numb
   const flags = [`--ack-after=${ackAfter}`]
   await using nsqd = await NsqdProcess.start({ flags, keepsPorts: true, killsOnDispose: true })
   await nsqd.createTopic('orders', 'all')
-  await nsqd.configureTopic('orders', { dedupe_by: 'id', dedupe_for: '1h' })
+  // Without an order for consumers, the test sees the order in which the rows were stored.
+  await nsqd.configureTopic('orders', { dedupe_by: 'id', dedupe_for: '1h', order_by: 'off' })
   await using first = await startRelay(postgres.url, nsqd)
   await using second = await startRelay(postgres.url, nsqd)
 

@@ -53,6 +53,8 @@ export interface LocalRelay extends AsyncDisposable {
 /** A relay in this process, with a broker of its own. */
 export async function localRelay(postgresUrl: string, table: string): Promise<LocalRelay> {
   const nsqd = await openBroker({ inMemory: true })
+  const admin = new Admin({ nsqd })
+  await admin.setTopicSettings('t', { order_by: 'key' })
   const log: string[] = []
   const add = (line: string): void => void log.push(line)
   const logger = { debug: add, info: add, warn: add, error: add }
@@ -62,7 +64,6 @@ export async function localRelay(postgresUrl: string, table: string): Promise<Lo
       throw error
     },
   )
-  const admin = new Admin({ nsqd })
   return {
     relay,
     log,

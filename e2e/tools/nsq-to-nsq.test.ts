@@ -75,8 +75,8 @@ void suite('nsq_to_nsq', () => {
 
   void test('forwards headers, except those that nsqd has already applied', async (t) => {
     const topic = await newTopic()
-    const headers = { 'x-nsqext-traceparent': '00-a-b' }
-    const url = `http://${source.httpAddress}/pub?topic=${topic}&key=k&defer=50`
+    const headers = { 'x-nsqext-traceparent': '00-a-b', 'x-nsqext-##key': 'k' }
+    const url = `http://${source.httpAddress}/pub?topic=${topic}&defer=50`
     assert.equal((await fetch(url, { method: 'POST', body: 'm', headers })).status, 200)
     const tool = start(t, topic, to(first))
     await until('it has arrived', async () => (await first.topic(topic))?.message_count === 1)

@@ -76,7 +76,7 @@ function bodiesFrom(firstId: number): string[] {
 async function publish(nsqd: NsqdProcess, firstId: number): Promise<void> {
   const bodies = bodiesFrom(firstId)
   // One has a header, and is deferred so that it is in the channel's window when nsqd stops.
-  await nsqd.requestOk('POST', `/pub?topic=${TOPIC}&key=k&defer=1000`, bodies.pop())
+  await nsqd.requestOk('POST', `/pub?topic=${TOPIC}&ttl=30d&defer=1000`, bodies.pop())
   await nsqd.requestOk('POST', `/mpub?topic=${TOPIC}`, bodies.join('\n'))
 }
 

@@ -107,6 +107,10 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.topic(cmp.Or(query.Get("topic"), given.Topic))
+	hasKey := given.Key != "" || slices.ContainsFunc(given.Messages, func(m message) bool { return m.Key != "" })
+	if hasKey && !query.Has("declared") && t.settings["order_by"] == nil && t.settings["fair_by"] != "key" {
+		return refusal{"KEY_UNUSED", "the key orders nothing, because the topic has no order_by; declare it with order_by=key"}
+	}
 	switch path {
 	case "/info":
 		return object{"features": []string{"calls", "results"}}

@@ -4,7 +4,7 @@
 // With the setting keep_finished, it keeps every record, and with KeepResults every result.
 // It has progress, watches, children and CancelRunning. It retries a failed job at once, and a
 // lease never expires. A job's MaxRunTime passes in real time.
-// A job with a Key is refused unless its queue has declared order_by or fair_by, and a message with
+// A job or an event with a Key is refused unless its queue or topic has declared order_by or fair_by, and a message with
 // the ID of one from the last 5 minutes is dropped unless dedupe_by is off. The server applies no other
 // setting, runs no schedule, and lets only one channel of a topic be consumed. Test those with a [Broker].
 package tsqtest

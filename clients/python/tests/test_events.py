@@ -76,6 +76,7 @@ def test_a_transaction_publishes_only_if_it_commits(client, url, topic, postgres
         await db.close()
         return [added.status for added in results]
 
+    client.declare(topic, "c", {"order_by": "key"})
     assert asyncio.run(publish()) == ["outbox"] * 3
     assert bodies(client, topic, 3) == [b'{"a":1}', b"\xff", b"\0"]
     channels = get(f"{url}/stats?format=json&topic={topic}")["topics"][0]["channels"]

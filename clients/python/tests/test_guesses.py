@@ -14,7 +14,18 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 import tsq
-from tsq import AsyncQueue, Client, Job, Message, NewJob, Postpone, Queue, RefusedError, Schedule
+from tsq import (
+    AsyncQueue,
+    Client,
+    Job,
+    Message,
+    NewJob,
+    NewMessage,
+    Postpone,
+    Queue,
+    RefusedError,
+    Schedule,
+)
 from tsq._arguments.durations import parse_duration
 from tsq.testing import FakeServer
 
@@ -271,20 +282,31 @@ def test_a_refusal_by_nsqd_says_what_to_write(url, topic):
         Queue("two words", url).declare()
 
 
-@pytest.mark.parametrize(
-    ("option", "setting"),
-    [
-        ({"key": "a"}, {"fair_by": "key"}),
-        ({"priority": -1}, {"priorities": True}),
-    ],
-)
-def test_an_option_that_a_topic_ignores_names_its_setting(url, topic, caplog, option, setting):
+def test_a_priority_that_a_topic_ignores_names_its_setting(url, topic, caplog):
     Client(url).declare(topic, "audit")
-    Client(url).declare(topic, "billing", setting)
-    Client(url).publish(topic, DATA, **option)
+    Client(url).declare(topic, "billing", {"priorities": True})
+    Client(url).publish(topic, DATA, priority=-1)
     assert caplog.messages == []
-    Client(url).publish(f"{topic}2", DATA, **option)
-    assert [next(iter(setting)) in message for message in caplog.messages] == [True]
+    Client(url).publish(f"{topic}2", DATA, priority=-1)
+    assert ["priorities" in message for message in caplog.messages] == [True]
+
+
+def check_a_key_needs_an_order(client, topic):
+    for publish in (
+        lambda: client.publish(topic, DATA, key="a"),
+        lambda: client.publish_bulk(topic, [DATA, NewMessage(DATA, key="a")]),
+    ):
+        with pytest.raises(RefusedError, match="the key orders nothing") as refusal:
+            publish()
+        assert refusal.value.code == "KEY_UNUSED"
+    client.declare(topic, "billing", {"order_by": "key"})
+    assert client.publish(topic, DATA, key="a").status == "added"
+
+
+def test_a_key_that_orders_nothing_is_refused(url, topic):
+    check_a_key_needs_an_order(Client(url), topic)
+    with FakeServer():
+        check_a_key_needs_an_order(Client(url), topic)
 
 
 def test_an_id_is_reported_only_if_the_topic_has_turned_deduplication_off(url, topic, caplog):

@@ -45,7 +45,8 @@ export async function fillDeferred(nsqd: DaemonProcess): Promise<void> {
   for (const id of CANCELLED_IDS) {
     await cancel(nsqd, 'reminders', deferred.find(({ body }) => body === bodyOf(id))!.id)
   }
-  await post(nsqd, '/pub?topic=reminders&key=ann', 'waiting')
+  const waiting = { method: 'POST', headers: { 'x-nsqext-##key': 'ann' }, body: 'waiting' }
+  assert.ok((await fetch(`http://${nsqd.httpAddress}/pub?topic=reminders`, waiting)).ok)
 }
 
 export async function assertDeferred(nsqd: DaemonProcess): Promise<void> {

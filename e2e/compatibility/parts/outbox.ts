@@ -13,6 +13,7 @@ import {
   commandOf,
   createChannel,
   peek,
+  setSettings,
   startNsqd,
   THIS_CHECKOUT,
   tsq,
@@ -65,6 +66,7 @@ export async function checkOutbox(folder: string): Promise<void> {
   tsq(THIS_CHECKOUT, ['outbox', 'retry', '--yes', `--postgres-url=${postgres.url}`])
   await using nsqd = await startNsqd(THIS_CHECKOUT, folder)
   await createChannel(nsqd, 'orders', 'billing')
+  await setSettings(nsqd, 'topic=orders', { order_by: 'key' })
   await using relay = startRelay(THIS_CHECKOUT, postgres, nsqd)
   const depth = async (): Promise<unknown> => (await channelStats(nsqd, 'orders', 'billing'))?.depth
   await until('the rows are published', async () => (await depth()) === 3, { timeoutMs: 60_000 })

@@ -17,7 +17,7 @@ const CHECKPOINT_MS = 2_500
 /** The allowed difference between the wall clock and the monotonic clock. */
 const EARLY_MS = 50
 const TIMEOUT_MS = 60_000
-const SETTINGS = { max_attempts: 5, retain_for: '7d' }
+const SETTINGS = { max_attempts: 5, retain_for: '7d', order_by: 'key' }
 
 interface Received {
   readonly text: string

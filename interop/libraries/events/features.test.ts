@@ -31,9 +31,11 @@ interface Stage {
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, n) => n)
 
-async function publish({ nsqd, topic }: Stage, count: number): Promise<void> {
-  for (const n of numbers(count))
-    await nsqd.requestOk('POST', `/pub?topic=${topic}&key=${n % 3}`, JSON.stringify({ n }))
+async function publish({ nsqd, topic }: Stage, count: number, hasKeys = false): Promise<void> {
+  for (const n of numbers(count)) {
+    const key = hasKeys ? `&key=${n % 3}` : ''
+    await nsqd.requestOk('POST', `/pub?topic=${topic}${key}`, JSON.stringify({ n }))
+  }
 }
 
 const span = (operation: string, name: string, more: object = {}, links: string[] = []) => ({
@@ -84,7 +86,7 @@ const FEATURES: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     const { nsqd, topic, start } = stage
     await nsqd.createTopic(topic, 'c')
     await nsqd.configureTopic(topic, { order_by: 'key', max_attempts: 1 })
-    await publish(stage, 12)
+    await publish(stage, 12, true)
     const handled = await start()(10)
     for (const key of numbers(3)) {
       const isOwn = (n: number): boolean => n % 3 === key && n !== 4 && n !== 7

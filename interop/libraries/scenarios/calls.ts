@@ -224,7 +224,7 @@ export const CALLS: Scenarios = {
 
   async 'publishes bytes with headers and a key to the channels that exist'(stage) {
     const caller = stage.caller()
-    await caller.declare('billing')
+    await caller.declare('billing', { order_by: 'off' })
     await caller.declare('audit')
     const headers = { Trace_ID: 'ü & "x"' }
     await caller.publish('fffe00', { id: 'one', key: 'k', headers })

@@ -59,6 +59,7 @@ import type { Statsd } from './stats/statsd.ts'
 import { expandPrefix } from './stats/statsd-lines.ts'
 import { finishPublishes, hasPendingPublishes } from './session/pending-publishes.ts'
 import { type Sessions, sessionsFor } from './session/sessions.ts'
+import { whyKeyIsUnused } from './session/unused-keys.ts'
 import { StreamTransport } from './tcp/stream-transport.ts'
 import { type Certificates, loadCertificates, watchCertificates } from './tls/certificates.ts'
 import { certificateExpiries } from './tls/expiry.ts'
@@ -353,6 +354,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       refusals: this.flow.refusals,
       holdOf: replication && ((topic) => replication.holdOf(topic)),
       prepareForJob: jobSettingsOn(this),
+      whyKeyIsUnused: (topic) => whyKeyIsUnused(this, topic),
       auth: this.access.authenticator,
       acceptNode: (transport) =>
         transport instanceof StreamTransport && replication?.acceptNode(transport.stream) === true,

@@ -137,3 +137,11 @@ test('an abandoned batch ends without a response, and leaves its rows in the out
   const { published, invalid, refused } = await batch
   assert.deepEqual([published, invalid, refused.size], [[], [], 0])
 })
+
+test('rows wait in the outbox while their topic has no use for their keys', async () => {
+  const refusal = new ServerError('E_BAD_MESSAGE PUB_EXT the key orders nothing, because …')
+  const rows = [rowOf(1, { key: 'k' }), rowOf(2, { key: 'k' })]
+  const result = await publishBatch({ publish: () => Promise.reject(refusal) }, rows, optionsWith())
+  assert.deepEqual([result.published, result.invalid], [[], []])
+  assert.deepEqual([...result.refused.values()], [refusal])
+})

@@ -418,7 +418,7 @@ export class QueueConnector {
     const publishing = {
       tracing,
       maxMessageBytes,
-      ...(this.#bus === undefined ? ofQueue : { durable: true }),
+      ...(this.#bus === undefined ? ofQueue : { durable: true, checkKeys: true }),
       queueTimeoutMs: timeoutMs,
       closeTimeoutMs: CLOSE_STEP_MS,
     }

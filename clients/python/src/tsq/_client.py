@@ -85,6 +85,8 @@ class _BaseClient:
         checked = [self._outgoing(one) for one in messages]
         with send_span(self._tracing, topic, [one.headers for one in checked]):
             if (server := fake.active()) is not None:
+                if any(one.key for one in checked):
+                    server._topic(topic).check_event_key()
                 outcomes = [server._topic(topic).publish(one) for one in checked]
                 if transaction is None:
                     return results_of("message", checked, outcomes)

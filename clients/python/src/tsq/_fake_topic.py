@@ -149,6 +149,11 @@ class FakeTopic:
     def configure(self, settings: Json) -> None:
         self._settings |= {name.replace("-", "_"): value for name, value in settings.items()}
 
+    def check_event_key(self) -> None:
+        if self._settings.get("order_by") is None and self._settings.get("fair_by") != "key":
+            problem = f"the key orders nothing, because topic {self._name} has no order_by"
+            raise RefusedError("KEY_UNUSED", f'{problem}; declare it with {{"order_by": "key"}}')
+
     def publish(self, message: Outgoing) -> Status:
         earlier = self._by_id.get(message.id)
         uses_ids = self._settings.get("dedupe_by") not in (False, "off", "body")

@@ -38,8 +38,9 @@ class FakeServer:
 
     It knows ids, delays, priorities and every method of a queue but `work`. It runs no schedule,
     has no automatic retries or limits on run time, and adds a job with a `transaction` at once. Of
-    the declared settings it reads only whether a job may have a key, whether `dedupe_by` is off,
-    and whether `keep_finished` or `keep_results` is set. For filters, use a `Broker`.
+    the declared settings it reads only whether a job or a message may have a key, whether
+    `dedupe_by` is off, and whether `keep_finished` or `keep_results` is set. For filters, use a
+    `Broker`.
     """
 
     def __init__(self) -> None:

@@ -3,6 +3,7 @@ import { ListedSegments } from '../part/listed-segments.ts'
 import type { Pin } from '../channel/dead/dead-letters.ts'
 import type { SegmentView } from '../log/readable-log.ts'
 import type { TopicLog } from '../log/topic-log.ts'
+import type { FirstBacklog } from './first-backlog.ts'
 import type { Retention } from './retention.ts'
 import type { Moves } from '../storage/moves.ts'
 import type { PartTraits } from '../storage/part-kind.ts'
@@ -12,6 +13,7 @@ interface CleanerHost {
   readonly traits: PartTraits
   readonly log: TopicLog
   readonly retention: Retention
+  readonly firstBacklog: FirstBacklog
   readonly moves: Moves
   readonly channels: ReadonlyMap<string, ChannelLog>
   /** Dead letters in this log that must not be deleted yet. */
@@ -41,8 +43,9 @@ export class LogCleaner {
 
   /** The cursor of the slowest channel, or the released sequence if that is lower. */
   get #end(): number {
-    const { channels, isEphemeral, log, releasedSequence } = this.#topic
-    let end = Math.min(releasedSequence, Math.max(this.keptFrom, log.firstSequence))
+    const { channels, firstBacklog, isEphemeral, log, releasedSequence } = this.#topic
+    const keptFrom = Math.min(this.keptFrom, firstBacklog.sharedFrom)
+    let end = Math.min(releasedSequence, Math.max(keptFrom, log.firstSequence))
     for (const channel of channels.values()) {
       if (!channel.isEphemeral || isEphemeral) end = Math.min(end, channel.cursor)
     }
@@ -61,6 +64,7 @@ export class LogCleaner {
     this.#retainedSequence = isPartlyPast ? current.firstSequence : end
     for (const { from } of pins) end = Math.min(end, from)
     const isNeeded = (from: number, to: number, isLast: boolean): boolean => {
+      if (this.#topic.firstBacklog.keeps(from, to)) return true
       if (this.#topic.moves.keeps(from, to) || this.#hasSchedules(from, to)) return true
       for (const channel of channels.values()) {
         // If a crash left no segment at all, the messages in the channel's stale checkpoint would be reported as lost.
@@ -93,7 +97,8 @@ export class LogCleaner {
     // Segments that a channel has not passed yet may become history.
     if (end === this.#end) end = retention.startOf(releasedSequence)
     for (const { from } of pins) end = Math.min(end, from)
-    return Math.min(end, Math.max(this.keptFrom, this.#topic.log.firstSequence))
+    const keptFrom = Math.min(this.keptFrom, this.#topic.firstBacklog.from)
+    return Math.min(end, Math.max(keptFrom, this.#topic.log.firstSequence))
   }
 
   /** Whether dead letters must stay until the channel they came from is saved. */
@@ -182,7 +187,7 @@ export class LogCleaner {
   /** Whether a message of the range, end exclusive, is pending in a durable channel, or kept for the first channel or a schedule. */
   hasPending(from: number, to: number): boolean {
     const { channels, log } = this.#topic
-    if (this.#hasSchedules(from, to)) return true
+    if (this.#hasSchedules(from, to) || this.#topic.firstBacklog.keeps(from, to)) return true
     const past = this.#end
     // Comparing `to` is not enough: an unclean shutdown skips millions of sequence numbers.
     if (log.countBetween(Math.max(from, past), to) > 0) return true

@@ -24,6 +24,7 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   readonly recorded: { flush(): void }
   readonly conversion: TopicState['conversion']
   readonly timesMoved: number
+  readonly firstBacklog: { readonly stored: TopicState['firstBacklog'] }
   readonly level: { readonly marks: Partial<TopicState> }
   readonly lastRetention: LastRetention | undefined
   readonly retention: { readonly deletedUntilMs: number; readonly keepsHistory: boolean }
@@ -518,6 +519,7 @@ export class TopicSaver {
   #state(): TopicState {
     const { isPaused, releasedSequence, log, idPrefixes, channels, catalogVersion } = this.#topic
     const { conversion, timesMoved } = this.#topic
+    const firstBacklog = this.#topic.firstBacklog.stored
     const { schedulesFrom } = this.#folder!.state
     const holes = this.#durableHoles()
     const marks = this.#topic.marks.all
@@ -563,6 +565,7 @@ export class TopicSaver {
       ...(removals && { removals }),
       ...this.#topic.kept?.state(),
       ...(conversion && { conversion }),
+      ...(firstBacklog && { firstBacklog }),
       ...(timesMoved > 0 && { timesMoved }),
       ...(schedulesFrom !== undefined && { schedulesFrom }),
       ...this.#topic.level.marks,

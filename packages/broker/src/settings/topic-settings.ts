@@ -238,6 +238,18 @@ export class TopicSettings {
     return this.#ownOf(channel)[DECLARED]
   }
 
+  /**
+   * Whether a publisher's key has a use on the topic or on some channel. A stated `order_by=off` counts too, so that an operator
+   * who turns the order off does not stop the publishers. Runs for each publish with a key, and allocates nothing.
+   */
+  get takesKeys(): boolean {
+    if (this.isDamaged || takesKeysIn(this.#topic)) return true
+    if (!this.isPartitioned)
+      for (const { overrides } of this.#layers) if (takesKeysIn(overrides)) return true
+    for (const overrides of this.#channels.values()) if (takesKeysIn(overrides)) return true
+    return false
+  }
+
   /** Whether any rule or override names a setting, so that it may apply to some channel. */
   mentions(name: string): boolean {
     if (this.#isEmpty) return false
@@ -563,4 +575,8 @@ function merge(layers: readonly Layer[]): SettingOverrides {
 
 function hashOf(text: string): string {
   return crc32c(text).toString(16).padStart(8, '0')
+}
+
+function takesKeysIn(overrides: SettingOverrides): boolean {
+  return Boolean(overrides['order_by']) || overrides['fair_by'] === 'key'
 }

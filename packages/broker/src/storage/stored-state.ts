@@ -80,9 +80,19 @@ export interface TopicState {
   readonly timesMoved?: number | undefined
   /** The schedules that are stored below this sequence number have gone to the node that adopted the log. */
   readonly schedulesFrom?: number | undefined
+  /** Optional: see `FirstBacklog`. */
+  readonly firstBacklog?: StoredBacklog | undefined
   /** See `PartLevel`. */
   readonly hasEvents?: boolean | undefined
   readonly isRaised?: boolean | undefined
+}
+
+/** The messages that waited for a log's first channel, end exclusive. */
+export interface StoredBacklog {
+  readonly from: number
+  readonly end: number
+  /** Until when new channels still get them, in Unix ms. Absent while only ephemeral channels have read them. */
+  readonly sharedUntilMs?: number | undefined
 }
 
 export interface ConversionMark {
@@ -174,6 +184,7 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(isConversionMark(known?.conversion) ? { conversion: known.conversion } : {}),
     ...(isCount(known?.timesMoved) ? { timesMoved: known.timesMoved } : {}),
     ...(isCount(known?.schedulesFrom) ? { schedulesFrom: known.schedulesFrom } : {}),
+    ...(isBacklog(known?.firstBacklog) ? { firstBacklog: known.firstBacklog } : {}),
     ...(known?.hasEvents === true ? { hasEvents: true } : {}),
     ...(known?.isRaised === true ? { isRaised: true } : {}),
   }
@@ -186,6 +197,11 @@ function isCount(value: unknown): value is number {
 function isConversionMark(value: unknown): value is ConversionMark {
   const { topic, id, end } = (value ?? {}) as Partial<ConversionMark>
   return typeof topic === 'string' && typeof id === 'string' && isCount(end)
+}
+
+function isBacklog(value: unknown): value is StoredBacklog {
+  const { from, end, sharedUntilMs = 0 } = (value ?? {}) as Partial<StoredBacklog>
+  return isCount(from) && isCount(end) && isCount(sharedUntilMs)
 }
 
 function isQuota(value: unknown): boolean {

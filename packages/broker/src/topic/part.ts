@@ -16,6 +16,7 @@ import { Marks } from '../storage/marks.ts'
 import type { DeadLetterTopic, Pin } from '../channel/dead/dead-letters.ts'
 import { keepLostRetention, type LastRetention } from '../settings/last-retention.ts'
 import type { ResolvedPosition } from '../history/positions.ts'
+import { FirstBacklog } from '../history/first-backlog.ts'
 import { LogCleaner } from '../history/log-cleaner.ts'
 import { Retention } from '../history/retention.ts'
 import type { TopicFiles } from '../log/topic-files.ts'
@@ -87,6 +88,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   readonly settings: TopicSettings
   readonly retention: Retention
   readonly cleaner = new LogCleaner(this)
+  readonly firstBacklog: FirstBacklog
   readonly unmatched = new UnmatchedCounter(this)
   /** The messages that must stay on disk until their successors are durable. */
   readonly moves: Moves
@@ -164,6 +166,11 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.logger = new PrefixedLogger(host.logger, `TOPIC(${name}): `)
     this.#host = host
     this.#owner = owner
+    this.firstBacklog = new FirstBacklog(host, () => {
+      this.saver.saveState()
+      host.checkpointer.cleanUp(this)
+    })
+    this.firstBacklog.stored = folder?.state.firstBacklog
     this.#channels = new PartChannels(this, host, owner)
     this.#applied = new AppliedSettings(this, host)
     this.leadership = host.leadership
@@ -227,6 +234,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#applied.apply(this.settings.forTopic())
     this.applyTtl()
     if (folder === undefined) return
+    this.firstBacklog.restore(folder.state.firstBacklog)
     checkConversion(this)
     this.retention.warnOfEarlyDeletion(this.logger)
     if (!this.traits.restoresIdsInSlices) {
@@ -368,8 +376,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   // ---- Channels -------------------------------------------------------------------------------------------------
 
   /** Creates a channel in this part unless it exists. */
-  channel(name: ChannelName, start?: ResolvedPosition): ChannelLog {
-    return this.channels.get(name) ?? this.#channels.create(name, start)
+  channel(name: ChannelName, start?: ResolvedPosition, shares = false): ChannelLog {
+    return this.channels.get(name) ?? this.#channels.create(name, start, shares)
   }
 
   /** See {@link PartChannels.keepForLate}. */
@@ -559,7 +567,11 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   /** Deletes the messages that all channels are past and that are not kept as history. */
   deleteUnneeded(): void {
-    if (this.#host.logContext.disk.isRoomWanted) this.saver.syncMoves()
+    if (this.#host.logContext.disk.isRoomWanted) {
+      this.saver.syncMoves()
+      // Consumers must be able to empty a full disk.
+      this.firstBacklog.stopSharing()
+    }
     this.cleaner.deleteUnneeded()
     if (!this.isEphemeral) this.#host.compactor.changed(this)
   }
@@ -617,6 +629,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.isExiting = true
     this.#host.compactor.remove(this)
     this.retention.stop()
+    this.firstBacklog.stop()
     this.removals.stop()
     this.schedules?.stop()
     this.#files?.revoke()
@@ -647,6 +660,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.isExiting = true
     this.#host.compactor.remove(this)
     this.retention.stop()
+    this.firstBacklog.stop()
     this.removals.stop()
     this.schedules?.stop()
     await this.log.close()

@@ -363,17 +363,18 @@ export class Topic implements PartSet, PartOwner, Publisher {
    *
    * @param start where a new channel starts. By default it gets new messages, and the first channel
    *   also the topic's backlog.
+   * @param shares whether a new channel shares that backlog with others, as those of tsq's libraries do. See `FirstBacklog`.
    */
-  channel(name: ChannelName, start?: ResolvedPosition): Channel {
-    return this.channels.get(name) ?? this.#createChannel(name, start)
+  channel(name: ChannelName, start?: ResolvedPosition, shares = false): Channel {
+    return this.channels.get(name) ?? this.#createChannel(name, start, shares)
   }
 
-  #createChannel(name: ChannelName, start: ResolvedPosition | undefined): Channel {
-    this.own.channel(name, start)
+  #createChannel(name: ChannelName, start: ResolvedPosition | undefined, shares: boolean): Channel {
+    this.own.channel(name, start, shares)
     const channel = this.channels.get(name)!
     this.#host.channelCreated(this, channel)
     this.#forEachPart((part) => {
-      if (part !== this.own) joinChannel(channel, part, start)
+      if (part !== this.own) joinChannel(channel, part, start, shares)
     })
     return channel
   }
@@ -457,8 +458,13 @@ export class Topic implements PartSet, PartOwner, Publisher {
  *
  * @param start where a new log starts.
  */
-function joinChannel(channel: Channel, part: TopicPart, start?: ResolvedPosition): void {
-  const log = part.channel(channel.name, start)
+function joinChannel(
+  channel: Channel,
+  part: TopicPart,
+  start?: ResolvedPosition,
+  shares = false,
+): void {
+  const log = part.channel(channel.name, start, shares)
   const wasPaused = log.isPaused
   channel.addLog(log)
   if (log.isPaused !== wasPaused) {

@@ -132,6 +132,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     ...(options.fastHeartbeats ? { fast_heartbeats: true } : {}),
     ...(options.declaredOnly ? { declared_only: options.declaredOnly } : {}),
     ...(options.declaredChannel ? { declared_channel: options.declaredChannel } : {}),
+    ...(options.checkKeys ? { check_keys: true } : {}),
     ...(options.durable ? { durable: true } : {}),
     ...(options.holder && {
       lease_holder: options.holder.id,
@@ -156,6 +157,7 @@ export interface Extensions {
   readonly declaredOnly?: 'all' | 'jobs' | undefined
   readonly declaredChannel?: string | undefined
   readonly durable?: boolean
+  readonly checkKeys?: boolean
   /** Requests leases, for this connection of this holder. */
   readonly holder?: { readonly id: string; readonly connection: number } | undefined
 }

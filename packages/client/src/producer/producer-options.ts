@@ -72,6 +72,11 @@ export const producerOptions = {
    * replicated on a node that replicates, unless they state another `durability`.
    */
   durable: flag({ default: false }),
+  /**
+   * Have nsqd refuse a message with a `key` if its topic has no `order_by` or `fair_by`, as `EventBus` does.
+   * Otherwise such a key is stored as a header, which suits a relay.
+   */
+  checkKeys: flag({ default: false }),
   /** With `declaredOnly: 'all'`, nsqd also refuses publishes to a topic that lacks this channel. */
   declaredChannel: custom<string | undefined>({
     default: undefined,

@@ -231,6 +231,13 @@ export class Declaration {
     }
   }
 
+  /** A channel of events is marked even without values, because the mark tells every node that it shares the first backlog. */
+  #valuesAtCreation(wanted: Wanted): Values {
+    const values = this.initialValues(wanted)
+    if (this.#isOfQueue || !this.#isReplicated || DECLARED in values) return values
+    return { ...values, [DECLARED]: encodeDeclared({ ...this.#stored.values, [INITIAL]: 1 }) }
+  }
+
   #isForChannel(name: string, wantsPartitions: boolean): boolean {
     // Partitions are chosen by the topic's key.
     if (name === 'order_by') return !wantsPartitions && !this.topic.settings.isPartitioned
@@ -369,7 +376,7 @@ export class Declaration {
       await this.#write(this.#channel, () => ({
         change: this.topic.channels.has(this.#channel)
           ? {}
-          : this.initialValues(select(wanted, (name) => name === 'filter')),
+          : this.#valuesAtCreation(select(wanted, (name) => name === 'filter')),
         warnings: [],
       }))
     try {
@@ -485,7 +492,7 @@ export class Declaration {
   #writeLocally(channel: ChannelName | undefined, values: Values): void {
     const { topic } = this
     if (channel !== undefined && !topic.channels.has(channel)) {
-      topic.channel(channel)
+      topic.channel(channel, undefined, !this.#isOfQueue)
       this.isChanged = true
     }
     if (Object.keys(values).length > 0) {

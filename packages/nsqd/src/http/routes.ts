@@ -22,6 +22,7 @@ import { replaceRoute } from './jobs/replace-route.ts'
 import { watchRoute } from './jobs/watch-route.ts'
 import { peekRoutes } from './peek-routes.ts'
 import { batchRoute } from './publish/batch-route.ts'
+import { withKeyCheck } from './publish/keys.ts'
 import { publishRoutes } from './publish/publish-routes.ts'
 import { consumerRoutes } from './receive/receive-route.ts'
 import { checkGivenValues } from './spec/given-values.ts'
@@ -46,7 +47,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...strandedRoutes(nsqd),
     ...unregisterRoutes(nsqd),
     ...(nsqd.options.debugEndpoints ? debugRoutes() : []),
-    ...publishRoutes(nsqd),
+    ...publishRoutes(nsqd).map((route) => withKeyCheck(route, nsqd)),
     batchRoute(nsqd),
     ...peekRoutes(nsqd),
     messageRoute(nsqd),

@@ -16,6 +16,7 @@ import { HttpError } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import { type HttpClientInfo, HttpConsumer } from './consumer.ts'
+import { declareDefaults, lacksDefaults } from './event-defaults.ts'
 import type { ReceiveHost } from './host.ts'
 import { MAX_CONSUMERS, MAX_WAITING } from './limits.ts'
 import { LeaseResponses } from './responses.ts'
@@ -48,6 +49,8 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
   /** Oldest first. */
   readonly #byKey = new Map<string, HttpConsumer>()
   readonly #byId = new Map<number, HttpConsumer>()
+  readonly #declaring = new Map<string, Promise<void>>()
+  readonly #declaredLate = new WeakSet<HttpConsumer>()
   #isClosed = false
 
   constructor(host: ReceiveHost) {
@@ -74,10 +77,11 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
   /**
    * Returns the consumer that takes a request. Like SUB, it creates the topic and the channel.
    *
-   * @returns a promise if the cluster must create the channel first. Call again once it resolves.
+   * @param mayDeclare false once the request has waited, so that it declares its channel at most once.
+   * @returns a promise if the channel must be created or declared first. Call again once it resolves.
    * @throws {HttpError}, which the promise also rejects with.
    */
-  open(request: ConsumerRequest): HttpConsumer | Promise<void> {
+  open(request: ConsumerRequest, mayDeclare: boolean): HttpConsumer | Promise<void> {
     const { topic: topicName, channel, leaseMs, host, clientId, workerId } = request
     const key = `${topicName} ${channel} ${leaseMs} ${host} ${workerId} ${clientId}`
     this.#checkAdmission()
@@ -85,6 +89,11 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
       const topic = this.host.broker.topicForClient(topicName)
       if (topic.router !== undefined) this.#checkCluster()
       if (!isEphemeralName(channel)) topic.list()
+      const isUndeclared =
+        mayDeclare && !this.#byKey.has(key) && lacksDefaults(this.host, topicName, channel)
+      // A channel with a position is created below, and declared by `declareLate`.
+      if (isUndeclared && request.from === undefined && !topic.refusalOfChannel(channel))
+        return this.#declare(topicName, channel)
       const from =
         request.from && startOfChannel(topic, channel, request.from, this.host.broker.logger)
       if (from instanceof Promise) return from.catch(refuseStart)
@@ -94,6 +103,29 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
     } catch (error) {
       return refuse(error)
     }
+  }
+
+  /** For a consumer that has just been opened with a position, before its first messages. */
+  declareLate(
+    { topic, channel, from }: ConsumerRequest,
+    consumer: HttpConsumer,
+  ): Promise<void> | undefined {
+    if (from === undefined || this.#declaredLate.has(consumer)) return undefined
+    this.#declaredLate.add(consumer)
+    return lacksDefaults(this.host, topic, channel) ? this.#declare(topic, channel) : undefined
+  }
+
+  /** Workers that start together share one declaration. */
+  #declare(topic: TopicName, channel: ChannelName): Promise<void> {
+    const key = `${topic} ${channel}`
+    let declaring = this.#declaring.get(key)
+    if (declaring === undefined) {
+      declaring = declareDefaults(this.host, topic, channel).finally(() =>
+        this.#declaring.delete(key),
+      )
+      this.#declaring.set(key, declaring)
+    }
+    return declaring
   }
 
   #checkAdmission(): void {

@@ -8,9 +8,7 @@ export interface ReceiveHost {
   readonly broker: Broker
   readonly options: NsqdOptions
   /** Undefined without `--replicate-to`. */
-  readonly replication:
-    | Pick<Replication, 'coordinator' | 'isReplicated' | 'whyNotDelivering'>
-    | undefined
+  readonly replication: Replication | undefined
   /** The HTTP address that this node advertises. */
   address(): string
   /** Subscribers over TCP and HTTP share their ids. */

@@ -30,6 +30,8 @@ export interface CommandContext {
   maxDelayOf(topic: string): number
   /** Returns false if the command must wait. */
   admitJob(topic: string, source: Buffer, start: number, end: number): boolean
+  /** Returns false if the command must wait. @throws {HeaderError} if the topic has no use for a key. */
+  admitKey(topic: string): boolean
   /**
    * Ends the session and hands its connection to the cluster layer, because the peer is another
    * nsqd. Returns false if the connection remains a client's.

@@ -21,6 +21,7 @@ const EMPTY_BYTES = 2
 const FIRST_MEMBER = 0x7b22
 
 const id = new HeaderFinder('##id', { isRare: true })
+const key = new HeaderFinder('##key')
 const traceId = new HeaderFinder('##trace_id', { isRare: true })
 
 /**
@@ -91,6 +92,12 @@ export function publishExtMessage(
 /** Whether it has a header that needs `track_ids`. */
 export function isJob(source: Buffer, start: number): boolean {
   return directiveIn(source, start + HEADERS_LENGTH_BYTES, bodyStartOf(source, start)) !== undefined
+}
+
+export function hasKey(source: Buffer, start: number): boolean {
+  const json = start + HEADERS_LENGTH_BYTES
+  const body = bodyStartOf(source, start)
+  return body > json && key.find(source, json, body)
 }
 
 /** The `##trace_id` header, with which a publisher requests a receipt. */

@@ -26,6 +26,7 @@ import {
   type MemoryHolder,
 } from '@tsq/daemon'
 import {
+  HeaderError,
   type ChannelName,
   encodeError,
   encodeResponse,
@@ -49,7 +50,7 @@ import { type PublishCommand, recordRefusal } from './commands/publishing.ts'
 import { EchoError } from './echo-error.ts'
 import { FastHeartbeat, Heartbeat } from './heartbeat.ts'
 import { defaultIdentity, type Identity, sharesLeases } from './identify/identity.ts'
-import { subscribesEverywhere } from './identify/libraries.ts'
+import { isOwnLibrary, subscribesEverywhere } from './identify/libraries.ts'
 import type { Input } from './input.ts'
 import { MpubWalk } from './mpub-walk.ts'
 import { OK_FRAME, SendBuffer } from './send-buffer.ts'
@@ -103,6 +104,8 @@ export interface SessionHost {
   /** See `Broker.leaseRoute`. */
   readonly leaseRoute?: Broker['leaseRoute']
   maxDelayOf(topic: string): number
+  /** See `whyKeyIsUnused`. */
+  whyKeyIsUnused(topic: TopicName): string | Promise<void> | undefined
   /**
    * Whether a `Queue`'s declaration or an operator has set `track_ids` on the topic.
    *
@@ -322,6 +325,16 @@ export class Session
     return preparing === undefined
   }
 
+  admitKey(topic: string): boolean {
+    this.#checkNotHeld(topic)
+    // A queue has checked the key of a job when it wrote the job to the outbox.
+    if (this.identity.declaredOnly === 'jobs' && this.#host.isDeclared(topic, false)) return true
+    const reason = this.#host.whyKeyIsUnused(topic as TopicName)
+    if (typeof reason === 'string') throw new HeaderError(reason)
+    if (reason !== undefined) this.#retryAfter(reason, 'E_PUB_FAILED', 'PUB_EXT')
+    return reason === undefined
+  }
+
   /**
    * Runs the waiting command again when `change` resolves, or refuses the command if `change`
    * rejects.
@@ -500,7 +513,8 @@ export class Session
     const isNew = !topic.channels.has(channelName)
     const start = isNew && from !== undefined ? this.#find(topic, from) : undefined
     if (start !== undefined) checkRoomFrom(topic, channelName, start)
-    const channel = topic.channel(channelName, start)
+    const leavesBacklog = isEphemeralName(channelName) && isOwnLibrary(this.identity.userAgent)
+    const channel = topic.channel(channelName, start, leavesBacklog)
     this.subscriber.join(channel, sharesLeases(this.options), (sender) =>
       this.#host.leaseRoute?.(topic, channel, sender),
     )

@@ -3,6 +3,7 @@ import { ConnectionMemory } from '@tsq/daemon'
 
 import { Session, type SessionHost } from './session.ts'
 import type { Transport } from './transport.ts'
+import { whyKeyIsUnused } from './unused-keys.ts'
 
 /** How long peers may take to read their last bytes when all sessions are closed. */
 const CLOSE_MS = 1_000
@@ -21,6 +22,7 @@ export function sessionsFor(
     topic: (name, isUnlisted) => broker.topicForClient(name, isUnlisted),
     topicForEvents: (name) => broker.topicForEvents(name),
     maxDelayOf: (name) => broker.maxDelayOf(name),
+    whyKeyIsUnused: (name) => whyKeyIsUnused({ broker }, name),
     isDeclared: (name, orConfigured) =>
       broker.find(name)?.settings.isDeclared === true ||
       (orConfigured &&

@@ -56,6 +56,7 @@ test('a parameter that a route would not honour is refused, and changes nothing'
     INVALID_ARG_DELAY: ['delay=60000', 'delay=soon', 'delay=1s&defer=1s'].map(
       (query) => `POST /pub?topic=t&${query}`,
     ),
+    KEY_UNUSED: ['POST /pub?topic=t&key=k', 'POST /mpub?topic=t&key=k'],
     INVALID_ARG_TTL: ['POST /pub?topic=t&ttl=3600', 'POST /mpub?topic=t&ttl=3600'],
     INVALID_ARG_PRIORITY: ['POST /pub?topic=t&priority=high'],
     INVALID_ARG_ANSWER: ['POST /pub?topic=t&answer=json'],

@@ -28,14 +28,14 @@ test('up to 10,000 messages of a batch are published in one step', async (t) => 
   }
 })
 
-test("an HTTP consumer's lease has at least 1 s, and its delay at most 1 h", async (t) => {
+test("an HTTP consumer's lease has at least 1 s, and its delay at most 10 years", async (t) => {
   const nsqd = await runNsqd(t)
   await post(nsqd, '/pub?topic=t', 'x')
   const send = (target: string, body?: string) => call(nsqd.httpAddress, 'POST', target, body)
   const receive = (lease: string) => send(`/receive?topic=t&channel=c&lease=${lease}`)
   assert.match((await receive('999ms')).body, /INVALID_ARG_LEASE/)
   const tokens = JSON.stringify([JSON.parse((await receive('15m')).body).messages[0].token])
-  assert.match((await send('/requeue?delay=3600001ms', tokens)).body, /INVALID_ARG_DELAY/)
-  assert.equal((await send('/requeue?delay=1h', tokens)).status, 200)
+  assert.match((await send('/requeue?delay=3650d1ms', tokens)).body, /INVALID_ARG_DELAY/)
+  assert.equal((await send('/requeue?delay=3650d', tokens)).status, 200)
   assert.equal((await send('/receive?topic=t&channel=c&wait=0&lease=1s')).status, 200)
 })

@@ -128,7 +128,7 @@ const REQUESTS: Record<
   'messages per response': [1_000, (n) => [`${RECEIVE}&max=${n}`], /1000/],
   "consumer's request": [4 * MIB, (n) => [RECEIVE, padded('{}', n)], /BODY_TOO_BIG/],
   wait: [120_000, (n) => [`POST /receive?topic=t&channel=fair&max=1&wait=${n}ms`], /2m|120/],
-  lease: [900_000, (n) => [`${RECEIVE}&lease=${n}ms`], /15m|900/],
+  lease: [24 * HOUR_MS, (n) => [`${RECEIVE}&lease=${n}ms`], /1d/],
   'URL and headers': [
     272 * KIB,
     (n) => [`GET /ping?${x(n - 200 + (n > 272 * KIB ? 200 : 0))}`],

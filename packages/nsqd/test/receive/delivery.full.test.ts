@@ -116,7 +116,7 @@ test('large messages end a response early, and every waiting request gets its sh
 })
 
 test('a lease that expires is a timeout, and its token is then lost', async () => {
-  const { channel, publish, receive, post, pass } = setUp()
+  const { channel, publish, receive, post, pass } = setUp({ retry: 'off' })
   await publish('a')
   const tokens = tokensIn(await receive({ lease: '2s' }))
   await pass(1_500)
@@ -176,7 +176,7 @@ test('messages that cannot be sent cost no attempt', async () => {
 })
 
 test('a suspect does not wait for the jobs of all HTTP workers, or stop them', async () => {
-  const { channel, publish, receive, pass } = setUp({ max_attempts: 5 })
+  const { channel, publish, receive, pass } = setUp({ max_attempts: 5, retry: 'off' })
   await publish('long')
   await receive({ lease: '10m' })
   await publish('poison')
@@ -258,8 +258,9 @@ test('the number of waiting requests is limited', async () => {
 })
 
 test('clients that keep changing their names displace only idle consumers', async () => {
-  const { consumers, begin, publish } = setUp()
+  const { consumers, begin, publish, pass } = setUp()
   const waiting = begin()
+  await pass(0)
   for (let i = 0; i < MAX_CONSUMERS + 5; i++) begin({ client_id: `${i}` }).hangUp()
   assert.equal(consumers.size, MAX_CONSUMERS)
   await publish('a')
@@ -289,7 +290,7 @@ for (const [end, limit] of [
 }
 
 test("a worker's lost batch uses no attempt, but a run up to max_run_time does", async () => {
-  const { worker, publish, pass } = setUp({ max_attempts: 5, max_run_time: '20s' })
+  const { worker, publish, pass } = setUp({ max_attempts: 5, max_run_time: '20s', retry: 'off' })
   const { receive, send } = worker('w')
   await publish('running')
   const tokens = tokensIn(await receive())

@@ -40,6 +40,7 @@ test('a message has its ids, headers and body, and a binary body arrives whole',
   const nsqd = await runNsqd(t)
   const text = '\uFEFF"grüß"\n\u0000 \uFFFD 😀'
   const binary = Buffer.from([0xff, 0, 0xc3, 0x28])
+  await call(nsqd.httpAddress, 'PUT', '/topic/settings?topic=t', '{"order_by":"key"}')
   await fetch(`http://${nsqd.httpAddress}/pub?topic=t&id=trial%2217&key=ann`, {
     method: 'POST',
     headers: { 'x-nsqext-tenant': 'acme' },
@@ -130,7 +131,7 @@ test('each error names its cause, and nothing is applied', async (t) => {
     [`${RECEIVE}&wait=-1s`, '', 'INVALID_ARG_WAIT', /at least 0s/],
     [`${RECEIVE}&wait=soon`, '', 'INVALID_ARG_WAIT', /not "soon"/],
     [`${RECEIVE}&lease=10ms`, '', 'INVALID_ARG_LEASE', /at least 1s/],
-    [`${RECEIVE}&lease=1h`, [token], 'INVALID_ARG_LEASE', /at most 15m .*max_run_time/],
+    [`${RECEIVE}&lease=25h`, [token], 'INVALID_ARG_LEASE', /at most 1d .*max_run_time/],
     [`${RECEIVE}&max=0`, '', 'INVALID_ARG_MAX', /from 1 to 1000/],
     [`${RECEIVE}&leese=1m`, '', 'UNSUPPORTED_ARG', /did you mean lease\?/],
     [RECEIVE, { visibility: null }, 'UNSUPPORTED_ARG', /takes topic, channel, max/],
@@ -145,7 +146,7 @@ test('each error names its cause, and nothing is applied', async (t) => {
     ['/finish', [`${token}"`], 'INVALID_ARG_TOKEN', /is not a token/],
     ['/finish', Array(1_001).fill(token), 'INVALID_ARG_TOKEN', /1001 > 1000/],
     ['/requeue?delay=4000d', [token], 'INVALID_ARG_DELAY', /at most 3650d .*max_delay/],
-    ['/extend?lease=2h', [token], 'INVALID_ARG_LEASE', /at most 15m/],
+    ['/extend?lease=25h', [token], 'INVALID_ARG_LEASE', /at most 1d/],
   ]
   for (const [target, body, code, detail] of cases) {
     const reply = await send(nsqd, target, body)
@@ -294,3 +295,27 @@ for (const httpFastPath of [true, false]) {
     assert.deepEqual(outcomesIn(await send(nsqd, '/finish', tokens)), ['ok'])
   })
 }
+
+test('a channel gets the defaults of events, and shares the messages that were waiting', async (t) => {
+  const nsqd = await withMessages(t, 'one')
+  await send(nsqd, '/receive?topic=t&channel=cache%23ephemeral&wait=0')
+  for (const channel of ['c', 'd', 'e&from=beginning', 'f']) {
+    if (channel === 'f') await post(nsqd, '/channel/create?topic=t&channel=f&from=beginning')
+    const target = `/receive?topic=t&channel=${channel}&wait=0`
+    const [message] = (await send(nsqd, target)).messages
+    assert.equal(message?.body, 'one', channel)
+    await send(nsqd, '/requeue', [message.token])
+    assert.deepEqual((await send(nsqd, target)).messages, [], channel)
+    const path = `/topic/settings?topic=t&channel=${channel[0]}`
+    const { settings } = JSON.parse(await get(nsqd, path)) as { settings: Record<string, unknown> }
+    assert.deepEqual([settings['retry'], settings['max_attempts']], ['10s..1h', 5], channel)
+  }
+})
+
+test('a message can be postponed beyond an hour', async (t) => {
+  const nsqd = await withMessages(t, 'one')
+  const [message] = (await send(nsqd, RECEIVE)).messages
+  assert.equal((await send(nsqd, '/postpone?delay=30d', [message!.token])).status, 200)
+  const { messages } = JSON.parse(await get(nsqd, '/peek?topic=t&channel=c&state=deferred'))
+  assert.ok(messages[0].due > Date.now() + 29 * 86_400_000)
+})

@@ -15,6 +15,8 @@ const INVALID_MESSAGE_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_
 
 /** nsqd's refusal of a delay, with the topic's limit. */
 const DELAY_TOO_LONG = /header ##defer \d+ out of range 0-(\d+)/
+/** nsqd's refusal of a key. A setting of the topic ends it, so the topic's rows wait for that. */
+const KEY_UNUSED = /the key orders nothing/
 const TOO_BIG = /message too big \d+ > (\d+)/
 
 const TAKEN = `${ID_TAKEN}: the id is taken by a message with other content; give the row another id, or add the header ${SKIP_HEADER} to skip it, ##replace to replace the pending job, or ##reuse if the id is free once its job has ended`
@@ -182,7 +184,8 @@ function tooBig(size: number, limit: number): string {
 }
 
 function isInvalidMessage(error: Error): boolean {
-  if (error instanceof ServerError) return INVALID_MESSAGE_CODES.has(error.serverCode)
+  if (error instanceof ServerError)
+    return INVALID_MESSAGE_CODES.has(error.serverCode) && !KEY_UNUSED.test(error.serverText)
   return error instanceof ArgumentError
 }
 

@@ -40,6 +40,8 @@ export const PRODUCER_DEFAULTS = {
   reconnectMaxMs: 2_000,
   // Before its queue is declared, a topic would deliver a cancellation as a job.
   declaredOnly: 'jobs',
+  // Until its topic has an order, consumers would get a key's rows in any order.
+  checkKeys: true,
 } as const
 /**
  * A pool without nodes polls nsqlookupd faster only while a publish waits, but a relay without an nsqd publishes nothing. So this

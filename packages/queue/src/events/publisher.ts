@@ -19,7 +19,7 @@ const MAX_WARNINGS = 1_000
 export class EventPublisher {
   readonly connector: QueueConnector
   readonly #keys = new TopicKeys(() => this.#clients!.admin)
-  /** The topics and options that have had their warning. */
+  /** The topics that have had their warning. */
   readonly #warned = new Set<string>()
   #clients: Clients | undefined
   /** Resolves once the servers are known. All calls share it, so that they keep their order. */
@@ -59,8 +59,8 @@ export class EventPublisher {
       )
       .catch((error: unknown) => Promise.reject(asEventError(error)))
 
-    if (reading.rules !== undefined) this.#check(topic, reading, { id, key })
-    else this.#check(topic, await this.#keys.readCreated(topic), { id, key })
+    if (id !== undefined)
+      this.#checkId(topic, reading.rules ? reading : await this.#keys.readCreated(topic))
   }
 
   #connect(): Promise<Clients> {
@@ -72,28 +72,20 @@ export class EventPublisher {
   }
 
   /** The event is published all the same, because an operator's change must not stop a service. */
-  #check(topic: string, { rules, error }: KeyReading, given: EventOptions): void {
-    for (const option of ['key', 'id'] as const) {
-      if (given[option] === undefined) continue
-      const text = rules
-        ? whyIgnored(topic, option, rules)
-        : `cannot check that topic ${topic} uses the option ${option}: ${error?.message ?? 'it was not found'}`
-      const name = `${topic} ${option} ${rules === undefined}`
-      if (text === undefined || this.#warned.has(name) || this.#warned.size >= MAX_WARNINGS)
-        continue
-      this.#warned.add(name)
-      this.connector.warn(text)
-    }
+  #checkId(topic: string, { rules, error }: KeyReading): void {
+    const text = rules
+      ? whyIdIsIgnored(topic, rules)
+      : `cannot check that topic ${topic} uses the option id: ${error?.message ?? 'it was not found'}`
+    const name = `${topic} ${rules === undefined}`
+    if (text === undefined || this.#warned.has(name) || this.#warned.size >= MAX_WARNINGS) return
+    this.#warned.add(name)
+    this.connector.warn(text)
   }
 }
 
-function whyIgnored(topic: string, option: 'key' | 'id', rules: KeyRules): string | undefined {
-  const { usesKey, dedupeBy } = rules
-  if (option === 'key' && !usesKey)
-    return `the option key orders nothing, because topic ${topic} has no order_by; set order_by = "key" in its topology file, or run "tsq topic set ${topic} order_by=key"`
-  if (option === 'id' && (dedupeBy === 'off' || dedupeBy === 'body'))
-    return `the option id prevents no duplicate, because topic ${topic} has dedupe_by=${dedupeBy}; set dedupe_by = "id" in its topology file, or run "tsq topic set ${topic} dedupe_by=id"`
-  return undefined
+function whyIdIsIgnored(topic: string, { dedupeBy }: KeyRules): string | undefined {
+  if (dedupeBy !== 'off' && dedupeBy !== 'body') return undefined
+  return `the option id prevents no duplicate, because topic ${topic} has dedupe_by=${dedupeBy}; set dedupe_by = "id" in its topology file, or run "tsq topic set ${topic} dedupe_by=id"`
 }
 
 /**

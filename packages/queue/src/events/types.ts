@@ -8,7 +8,7 @@ export type EventBusOptions = Pick<
   'connection' | 'timeoutMs' | 'closeTimeoutMs' | 'maxMessageBytes' | 'tracing'
 >
 
-/** The options of one event. The bus emits a `warning` if the topic's settings ignore a `key` or an `id`. */
+/** The options of one event. The bus emits a `warning` if the topic's settings ignore an `id`. */
 export interface EventOptions {
   /**
    * Identifies the event for `dedupe_by`, in place of an id in its body. A repeat is stored once, and
@@ -17,7 +17,7 @@ export interface EventOptions {
   readonly id?: string | number | undefined
   /** Makes an event whose `id` is taken a duplicate, even if its content differs. */
   readonly skipIfTaken?: boolean | undefined
-  /** The key for `order_by`, in place of a key in its body. */
+  /** The key for `order_by`, in place of a key in its body. A topic without `order_by` or `fair_by` refuses it. */
   readonly key?: string | number | undefined
   /** How long the event waits, or when it is due. A delayed event is exempt from its key's order. */
   readonly delay?: Duration | Date | undefined

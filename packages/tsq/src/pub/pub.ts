@@ -81,7 +81,7 @@ const pubOptions = defineOptions({
     flag: 'key',
     default: '',
     group: MESSAGE,
-    doc: 'ordering key: channels with order_by=key deliver messages with the same key one at a time',
+    doc: 'ordering key: channels with order_by=key deliver messages with the same key one at a time. A topic without order_by or fair_by refuses it',
   }),
   id: text({
     flag: 'id',
@@ -236,7 +236,7 @@ async function publish(
   const nsqd = await firstReachable(nsqdTcpAddress, login)
   // The producer's default would refuse bodies that nsqd's --max-msg-size allows.
   const limits = { queueTimeoutMs: LIMIT_MS, maxMessageBytes: MAX_FILE_MIB * 2 ** 20 }
-  await using producer = new Producer({ nsqd, ...login, ...limits })
+  await using producer = new Producer({ nsqd, ...login, ...limits, checkKeys: true })
   // Failures are reported by the publish itself.
   producer.on('error', () => {})
   const failure = await publishPipelined(bodies, (body) => producer.publish(topic, body, options))

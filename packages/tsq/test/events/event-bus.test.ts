@@ -51,21 +51,20 @@ for (const isFirst of [true, false]) {
   })
 }
 
-test('a key or an id that the topic ignores gets one warning', async (t) => {
+test('an id that the topic ignores gets one warning', async (t) => {
   const { bus, admin, warnings } = await open(t)
   await admin.setTopicSettings('used', { dedupe_by: 'json:/id' })
   await admin.createChannel('used', 'c')
   await admin.setChannelSettings('used', 'c', { order_by: 'key' })
   await admin.setTopicSettings('bodies', { dedupe_by: 'body', fair_by: 'key' })
   await admin.setTopicSettings('all', { dedupe_by: 'off', order_by: 'key' })
-  for (const topic of ['used', 'bodies', 'new', 'new', 'all'])
+  for (const topic of ['used', 'bodies', 'bodies', 'all'])
     await bus.publish(topic, {}, { id: 1, key: 7 })
   await bus.publish('plain', {})
   assert.deepEqual(
     warnings.map((text) => text.split(';')[0]),
     [
       'the option id prevents no duplicate, because topic bodies has dedupe_by=body',
-      'the option key orders nothing, because topic new has no order_by',
       'the option id prevents no duplicate, because topic all has dedupe_by=off',
     ],
   )
@@ -181,4 +180,20 @@ test('a number that JSON cannot carry is refused wherever a value becomes JSON',
   const { id } = await queue.add({})
   await assert.rejects(queue.result(id), /"mean" is NaN/)
   assert.match(String(progressError), /"share" is NaN/)
+})
+
+test('a key is refused until the topic or a channel has a use for it', async (t) => {
+  const { bus, admin } = await open(t)
+  const publishes = [{ key: 7 }, {}, { key: 8 }].map((options) => bus.publish('shop', {}, options))
+  const outcomes = await Promise.allSettled(publishes)
+  assert.deepEqual(
+    outcomes.map(({ status }) => status),
+    ['rejected', 'fulfilled', 'rejected'],
+  )
+  await assert.rejects(publishes[0]!, /the key orders nothing.*tsq topic set shop order_by=key/)
+  await admin.setTopicSettings('shop', { order_by: 'key' })
+  await bus.publish('shop', {}, { key: 7 })
+  // An operator who turns the order off does not stop the publishers.
+  await admin.setTopicSettings('shop', { order_by: 'off' })
+  await bus.publish('shop', {}, { key: 7 })
 })

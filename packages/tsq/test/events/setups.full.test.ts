@@ -67,3 +67,32 @@ test('a list of nodes that do not gossip is refused with the address to give ins
   bus.on('error', () => {})
   await assert.rejects(bus.ready(), /does not gossip.*nsqlookupd, such as 127\.0\.0\.1:4161/)
 })
+
+for (const [name, kind] of Object.entries(SETUPS).filter(([, { grows }]) => !grows)) {
+  test(`${name}: consumers that start one after another all get the events that were waiting`, async () => {
+    await preload()
+    const process = new Process(SEED)
+    await process.run(async () => {
+      await using setup = await SimulatedSetup.start(process, kind)
+      if (kind.layout === 'partitioned') {
+        const admin = new Admin(setup.admin)
+        await admin.setTopicSettings('shop', { partitions: 3 })
+        admin.close()
+      }
+      await using bus = new EventBus({ connection: setup.queue })
+      for (const order of ORDERS) await bus.publish('shop', order)
+      await assert.rejects(bus.publish('shop', 0, { key: 'k' }), /the key orders nothing/)
+      for (const channel of ['cache#ephemeral', 'billing', 'mail']) {
+        const got: number[] = []
+        bus.consume<number>('shop', channel, ({ data }) => void got.push(data), { concurrency: 12 })
+        await bus.ready()
+        await process.loop.sleep(30_000)
+        assert.deepEqual(
+          got.toSorted((a, b) => a - b),
+          ORDERS,
+          channel,
+        )
+      }
+    })
+  })
+}

@@ -22,6 +22,10 @@ test('tsq pub gives a message its key, id, time to live and headers', async () =
     const { code, err } = await tsq('pub', `--nsqd-tcp-address=${nsqd.tcpAddress}`, ...words)
     if (code !== 0) throw new Error(err)
   }
+  await assert.rejects(pub('--key=c7', 't', 'x'), /the key orders nothing/)
+  const ordered = { method: 'PUT', body: '{"order_by":"key"}' }
+  await fetch(`http://${nsqd.httpAddress}/topic/create?topic=t`, { method: 'POST' })
+  await fetch(`http://${nsqd.httpAddress}/topic/settings?topic=t`, ordered)
   await pub('--key=c7', '--id=i', '--ttl=1m', '--header=source: web', '--header=a:', 't', 'x')
   const response = await fetch(`http://${nsqd.httpAddress}/peek?topic=t`)
   const { messages } = (await response.json()) as { messages: readonly { headers: unknown }[] }

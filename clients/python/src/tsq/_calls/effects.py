@@ -73,7 +73,6 @@ class TopicEffects:
         """The message is stored by now, so a failure here is no failure of the call."""
         given = {
             "id": message.token,
-            "key": message.key,
             "priority": message.headers.get("##priority"),
         }
         new = [name for name in given if given[name] and (topic, name) not in self._checked]

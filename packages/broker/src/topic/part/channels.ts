@@ -1,5 +1,6 @@
 import { type ChannelName, isEphemeralName, isWatchingName } from '@tsq/protocol'
 
+import { isKeptTopic } from '../../base/dead-letter-names.ts'
 import { ChannelLog } from '../../channel/channel-log.ts'
 import type { Channel } from '../../channel/channel.ts'
 import type { ChannelContext, ChannelHost } from '../../channel/host.ts'
@@ -40,16 +41,25 @@ export class PartChannels {
     this.#owner = owner
   }
 
-  /** Creates and saves a channel that the part does not have. */
-  create(name: ChannelName, start: ResolvedPosition | undefined): ChannelLog {
+  /**
+   * Creates and saves a channel that the part does not have.
+   *
+   * @param isOfLibrary whether one of tsq's libraries asks for it. A declaration among its settings says the same.
+   */
+  create(name: ChannelName, start: ResolvedPosition | undefined, isOfLibrary: boolean): ChannelLog {
     const part = this.#part
     const createdAt = part.releasedSequence
     const takesFromStart = start !== undefined && !isWatchingName(name)
     const wasUnclaimed = part.fanout.isUnclaimed
     if (takesFromStart) part.fanout.releaseTo(part.reachableSequence)
-    const { keptFrom } = part.cleaner
+    const isDurable = !isEphemeralName(name)
+    const shares = this.#sharesBacklog(name, isOfLibrary)
+    const keptFrom = Math.min(
+      this.#earlyChannels?.has(name) === false ? part.cleaner.keptFrom : Infinity,
+      part.firstBacklog.startOf(shares),
+    )
     const hasMissed = part.releasedSequence > Math.max(keptFrom, part.log.firstSequence)
-    const isLate = hasMissed && !isEphemeralName(name) && this.#earlyChannels?.has(name) === false
+    const isLate = hasMissed && isDurable
     this.#earlyChannels?.add(name)
     const channel = this.make(name, part.releasedSequence)
     channel.checkpoints.isUnsaved = true
@@ -66,7 +76,22 @@ export class PartChannels {
     // position, so free those messages' ids.
     if (takesFromStart && wasUnclaimed) freeUnreleasedIds(part, createdAt, channel.cursor)
     part.saver.addChannel(channel)
+    if (!isWatchingName(name)) {
+      const end = part.fanout.endSequence
+      const hadBacklog = wasUnclaimed && part.log.countBetween(createdAt, end) > 0
+      const waiting = hadBacklog ? { from: createdAt, end } : undefined
+      part.firstBacklog.channelCreated(isDurable, shares, waiting)
+    }
     return channel
+  }
+
+  /** Whether a new channel shares the messages that waited for the first one. A queue's jobs are for its own channel. */
+  #sharesBacklog(name: ChannelName, isOfLibrary: boolean): boolean {
+    const { isEphemeral, kind, settings } = this.#part
+    if (isEphemeral || settings.isDeclared || isKeptTopic(this.#part.name)) return false
+    // The leader of a partition is not told which client on another node wants an ephemeral channel.
+    if (kind === 'partition' && isEphemeralName(name)) return true
+    return isOfLibrary || settings.declaredFor(name) !== undefined
   }
 
   /**
@@ -118,6 +143,8 @@ export class PartChannels {
     const channel = part.channels.get(name)
     if (channel === undefined) return false
     freeDiscardedIds(part, channel, () => part.channels.delete(name))
+    // The channel must not get the same messages again if its consumer creates it anew.
+    if (!channel.isEphemeral) part.firstBacklog.stopSharing()
     if (!part.fanout.watchers.delete(channel)) part.unmatched.passed(channel.cursor)
     part.unmatched.channelsChanged()
     if (part.removals.isUrgent) part.saver.saveState()
@@ -135,6 +162,7 @@ export class PartChannels {
   empty(channel: ChannelLog): void {
     const part = this.#part
     part.removals.omitStopped(channel)
+    if (!channel.isEphemeral) part.firstBacklog.stopSharing()
     freeDiscardedIds(part, channel, () => {
       channel.admin.empty()
       channel.saves.confirmedEnd = part.log.endSequence

@@ -3,6 +3,7 @@ import type { ChannelName } from '@tsq/protocol'
 import type { ChannelLog } from '../../channel/channel-log.ts'
 import type { Pin } from '../../channel/dead/dead-letters.ts'
 import type { UnmatchedCounter } from '../../channel/filter/unmatched-counter.ts'
+import type { FirstBacklog } from '../../history/first-backlog.ts'
 import type { LogCleaner } from '../../history/log-cleaner.ts'
 import type { Retention } from '../../history/retention.ts'
 import type { ReusedIds } from '../../kept/reused-ids.ts'
@@ -28,6 +29,7 @@ export interface PartCore extends PartState {
   readonly saver: TopicSaver
   readonly retention: Retention
   readonly cleaner: LogCleaner
+  readonly firstBacklog: FirstBacklog
   readonly unmatched: UnmatchedCounter
   readonly moves: Moves
   readonly recorded: RecordedChanges

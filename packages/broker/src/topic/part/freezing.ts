@@ -43,6 +43,7 @@ export function emptyFrozen(part: PartCore): void {
   assert(conversion !== undefined, 'only a frozen log has a copy')
   assert(log.countBetween(conversion.end, log.endSequence) === 0, 'the copy has every message')
   part.fanout.releasedSequence = log.endSequence
+  part.firstBacklog.clear()
   for (const channel of part.channels.values()) {
     channel.admin.empty('recovered')
     channel.recorder?.clear()

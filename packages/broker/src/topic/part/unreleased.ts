@@ -9,6 +9,7 @@ export function dropAllUnreleased(part: PartCore): void {
     for (const { recorder } of part.channels.values()) recorder?.noteGap()
   for (const { watches } of part.channels.values()) watches?.allEnded()
   part.fanout.hideAll()
+  part.firstBacklog.clear()
   freeUnreleasedIds(part, part.releasedSequence, endSequence)
   // Schedules are not messages, so their records stay.
   const { definitions, removals } = part.schedules?.kept ?? {}

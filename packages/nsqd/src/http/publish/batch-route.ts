@@ -16,6 +16,7 @@ import { checkDeclared, checkExisting, paramsOf } from '../params.ts'
 import { defer as deferParameter } from '../spec/parameters.ts'
 import { extMessage, type PublishLimits } from './headers.ts'
 import { contentOf, encodeHeaders, hasTooManyValues } from './json-message.ts'
+import { checkKeyUse } from './keys.ts'
 import {
   acknowledged,
   checkDefer,
@@ -48,8 +49,12 @@ export function batchRoute(nsqd: HttpHost): Route {
       const hasEvents = params.durable(request)
       if (params.declared(request)) checkDeclared(nsqd, name)
       checkExisting(nsqd, name, params.existing(request))
-      const messages = entriesOf(request).map((entry) => messageOf(request, entry, limits, name))
+      const entries = entriesOf(request)
+      const messages = entries.map((entry) => messageOf(request, entry, limits, name))
       if (messages.length === 0) return { results: [] }
+      const hasKeys = !params.declared(request) && entries.some(({ key }) => key !== undefined)
+      const checking = hasKeys ? checkKeyUse(nsqd, name) : undefined
+      if (checking !== undefined) await checking
       const topic = topicFor(nsqd, name, hasEvents)
       const full = topic.intake.fullFilters?.()
       for (const { bytes } of full === undefined || messages.length === 1 ? [] : messages) {

@@ -4,6 +4,7 @@ import { type Channel, maxInFlightMs } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, formatDuration, MAX_RESULT_BYTES, type TopicName } from '@tsq/protocol'
 
+import { DEFAULT_RUN_TIME_MS, lacksDefaults } from '../../receive/event-defaults.ts'
 import type { ReceiveHost } from '../../receive/host.ts'
 import { grantOf } from '../middleware/require-auth.ts'
 import { invalidArg } from '../spec/parameter.ts'
@@ -37,15 +38,14 @@ export function checkPermitted(
 }
 
 /** @throws {HttpError} 400 */
-export function checkLease(
-  { broker, options }: ReceiveHost,
-  { topic, channel }: Target,
-  leaseMs: number,
-): void {
+export function checkLease(host: ReceiveHost, { topic, channel }: Target, leaseMs: number): void {
+  const { broker, options } = host
   // As over TCP, a short `max_run_time` leaves a lease its first period.
   const usualMs = Math.max(maxInFlightMs(options), options.msgTimeoutMs)
   if (leaseMs <= usualMs) return
-  const maxRunTimeMs = broker.find(topic)?.settings.forChannel(channel).maxRunTimeMs
+  // A channel's first request is checked before the channel gets its defaults.
+  const defaultMs = lacksDefaults(host, topic, channel) ? DEFAULT_RUN_TIME_MS : 0
+  const maxRunTimeMs = broker.settingsOf(topic).forChannel(channel).maxRunTimeMs || defaultMs
   const limitMs = Math.max(usualMs, maxInFlightMs(options, maxRunTimeMs))
   if (leaseMs <= limitMs) return
   const cause = "see the channel's max_run_time and nsqd's --max-msg-timeout"

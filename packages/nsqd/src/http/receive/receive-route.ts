@@ -94,11 +94,18 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
     tokens && (await applyAll(consumers, tokens, FINISH, own, wanted.workerId !== ''))
   if (finished?.failure !== undefined) return finished.failure
 
-  let opened = consumers.open(wanted)
+  let opened = consumers.open(wanted, true)
   while (!(opened instanceof HttpConsumer)) {
     await opened
     checkExisting(host, wanted.topic, existing)
-    opened = consumers.open(wanted)
+    opened = consumers.open(wanted, false)
+  }
+  const declaring = consumers.declareLate(wanted, opened)
+  if (declaring !== undefined) {
+    await declaring
+    // The consumer may have been closed meanwhile.
+    const reopened = consumers.open(wanted, false)
+    if (reopened instanceof HttpConsumer) opened = reopened
   }
   const { origin } = opened
   const { socket } = request.raw

@@ -24,11 +24,8 @@ export interface Endpoint extends Declared {
   readonly isForEvents?: true
   /** Whether it discards messages of a whole topic. nsqd logs a warning if only the permission `publish` allows that. */
   readonly discards?: true
-  /**
-   * Which unlisted parameters are refused. NSQ ignores them all, so by default a route refuses only those that ask for an effect;
-   * see `hasMeaning`. With `selectors`, not even {@link tolerates} excuses one that would narrow the action.
-   */
-  readonly refuses?: 'all' | 'selectors'
+  /** Whether every unlisted parameter is refused. NSQ ignores them all, so by default only those are that ask for an effect; see `hasMeaning`. */
+  readonly refuses?: 'all'
   /** Whether an unlisted or repeated parameter is only logged, because programs for NSQ send it. */
   readonly tolerates?: (name: string, value: string) => boolean
   readonly body?: Content

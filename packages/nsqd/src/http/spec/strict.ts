@@ -4,7 +4,6 @@ import {
   decodeText,
   HttpError,
   type HttpRequest,
-  isSelectorName,
   nearest,
   type Route,
   type RouteInput,
@@ -67,9 +66,7 @@ function checkParameters(request: HttpRequest, endpoint: Endpoint): void {
     // `_` is the usual cache buster.
     if (refuses === 'all') return name !== '_'
     if (/^dry/i.test(name) || nearest(name, ['dry_run']) !== undefined) return true
-    if (value === '') return false
-    if (refuses === 'selectors' && isSelectorName(name)) return true
-    return endpoint.tolerates?.(name, value) !== true && hasMeaning(name, known)
+    return value !== '' && endpoint.tolerates?.(name, value) !== true && hasMeaning(name, known)
   }
   const query = new URLSearchParams(/\?(.*)/.exec(request.url)?.[1])
   for (const [name, value] of query) {

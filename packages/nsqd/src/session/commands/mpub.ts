@@ -11,7 +11,13 @@ import {
 
 import type { CommandContext } from '../command-context.ts'
 import { type Input, NEED_MORE, PART, SIZE_BYTES, WAIT } from '../input.ts'
-import { checkDelay, checkExtMessage, checkNumbered, publishExtMessage } from '../ext-message.ts'
+import {
+  checkDelay,
+  checkExtMessage,
+  checkNumbered,
+  hasKey,
+  publishExtMessage,
+} from '../ext-message.ts'
 import { checkMpubCount, MAX_PUBLISHED_AT_ONCE, skipMessages } from '../mpub-walk.ts'
 import { delayLimitOf } from './delay-limit.ts'
 import { headerError, publishError } from './publishing.ts'
@@ -62,6 +68,9 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
   }
   const { bytes } = input
   const start = input.start + walk.publishedOffset
+  if (command === 'MPUB_EXT' && session.identity.checksKeys && !isPartlyPublished) {
+    if (!admitKeys(session, input, start)) return WAIT
+  }
   const some = Math.min(count - walk.published, MAX_PUBLISHED_AT_ONCE)
   const end = some === count ? input.start + walk.offset : skipMessages(bytes, start, some)
   try {
@@ -138,6 +147,20 @@ function checkArrived(session: CommandContext, input: Input, isNumbered: boolean
     throw headerError(error, 'MPUB_EXT')
   }
   walk.checkedOffset = walk.offset
+}
+
+/** Returns false if the command must wait. */
+function admitKeys(session: CommandContext, input: Input, start: number): boolean {
+  const { bytes } = input
+  let hasKeys = false
+  forEachMessage(bytes, start, input.start + session.mpubWalk.offset, (from) => {
+    hasKeys ||= hasKey(bytes, from)
+  })
+  try {
+    return !hasKeys || session.admitKey(session.publishTargets.nameAt(input, 1))
+  } catch (error) {
+    throw headerError(error, 'MPUB_EXT')
+  }
 }
 
 function forEachMessage(

@@ -7,7 +7,14 @@ import {
 } from '@tsq/protocol'
 
 import type { CommandContext } from '../command-context.ts'
-import { checkDelay, checkExtMessage, isJob, publishExtMessage, traceIdOf } from '../ext-message.ts'
+import {
+  checkDelay,
+  checkExtMessage,
+  hasKey,
+  isJob,
+  publishExtMessage,
+  traceIdOf,
+} from '../ext-message.ts'
 import { type Input, NEED_MORE, WAIT } from '../input.ts'
 import { OK_FRAME } from '../send-buffer.ts'
 import { delayLimitOf } from './delay-limit.ts'
@@ -31,6 +38,9 @@ export function pubExt(session: CommandContext, input: Input): number {
     if (session.identity.declaredOnly === 'jobs' && isJob(bytes, bodyStart)) {
       const name = session.publishTargets.nameAt(input, 1)
       if (!session.admitJob(name, bytes, bodyStart, end)) return WAIT
+    }
+    if (session.identity.checksKeys && hasKey(bytes, bodyStart)) {
+      if (!session.admitKey(session.publishTargets.nameAt(input, 1))) return WAIT
     }
     if (delayMs > 0) checkDelay(delayMs, delayLimitOf(session, input))
   } catch (error) {

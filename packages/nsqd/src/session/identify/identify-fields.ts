@@ -34,6 +34,7 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['fast_heartbeats', () => true],
   ['declared_only', () => true],
   ['durable', () => true],
+  ['check_keys', () => true],
   // Only a queue sends this.
   ['declared_channel', isText],
   // Only a client that wants leases sends these.

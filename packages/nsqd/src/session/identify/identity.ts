@@ -61,6 +61,8 @@ export interface Identity {
   readonly declaredOnly: 'all' | 'jobs' | undefined
   /** The channel without which a topic refuses its publishes; empty for none. */
   readonly declaredChannel: string
+  /** Whether a message with a key is refused by a topic that has no use for it. */
+  readonly checksKeys: boolean
   /** Whether it publishes events, whose topics are synced or replicated by default. */
   readonly publishesEvents: boolean
   /** Set if it gets its messages as leases. */
@@ -92,6 +94,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     knowsTakenIds: false,
     declaredOnly: undefined,
     declaredChannel: '',
+    checksKeys: false,
     publishesEvents: false,
     holder: undefined,
     takesMaxAttempts: false,
@@ -159,6 +162,7 @@ export function negotiate(
     knowsTakenIds: fields.boolean('taken_ids'),
     declaredOnly: isNegotiating ? fields.oneOf('declared_only', 'all', 'jobs') : undefined,
     declaredChannel: isNegotiating ? fields.text('declared_channel') : '',
+    checksKeys: isNegotiating && fields.boolean('check_keys'),
     // Only the outbox asks for `jobs`.
     publishesEvents:
       isNegotiating &&

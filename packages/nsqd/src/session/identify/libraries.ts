@@ -24,3 +24,8 @@ export function subscribesEverywhere(userAgent: string): boolean {
 export function finishesInBatches(userAgent: string): boolean {
   return /\bnsq_to_file\/.* go-nsq\//.test(userAgent)
 }
+
+/** tsq's tools name themselves first, and take a topic's backlog as those of NSQ do. */
+export function isOwnLibrary(userAgent: string): boolean {
+  return userAgent.startsWith('tsq-client/')
+}

@@ -6,6 +6,8 @@ import { SimulatedMachine } from '../../support/simulated-machine.ts'
 import { SimulatedCluster } from '../simulation/cluster.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
 
+/** Unlike the parameter `key`, the header is also accepted by a queue without an order. */
+const KEY_HEADER = encodeURIComponent('{"##key":"k"}')
 export const QUEUE = 'topic=q&channel=c'
 
 /** The fields of all responses that these tests read. */
@@ -64,7 +66,8 @@ export class World {
   }
 
   async add(machine: SimulatedMachine, ...ids: (string | number)[]): Promise<void> {
-    for (const id of ids) await this.must(machine, `POST /pub?topic=q&id=${id}&key=k`)
+    for (const id of ids)
+      await this.must(machine, `POST /pub?topic=q&id=${id}&headers_json=${KEY_HEADER}`)
   }
 
   async receive(machine: SimulatedMachine): Promise<Reply['messages']> {

@@ -26,6 +26,7 @@ import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/o
 import { type OpenSchedules, openShared } from '../../../src/schedules/open.ts'
 import { QueueSchedules } from '../../../src/schedules/queue/queue-schedules.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
+import { whyKeyIsUnused } from '../../../src/session/unused-keys.ts'
 import type { Transport } from '../../../src/session/transport.ts'
 import { Connection, type ConnectionEvents } from './connection.ts'
 
@@ -188,6 +189,7 @@ export class SimulatedNode {
       isDeclared: (topic) => broker.find(topic)?.settings.isDeclared === true,
       holdOf: (topic) => this.replication.holdOf(topic),
       prepareForJob: jobSettingsOn(this),
+      whyKeyIsUnused: (topic) => whyKeyIsUnused({ broker }, topic),
       topic: (topic) => broker.topic(topic),
       topicForEvents: (topic) => broker.topicForEvents(topic),
       leaseRoute: (topic, channel, sender) => broker.leaseRoute?.(topic, channel, sender),

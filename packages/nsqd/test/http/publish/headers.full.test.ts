@@ -30,9 +30,11 @@ async function stored(nsqd: Nsqd, topic: string): Promise<[headers: unknown, bod
   ])
 }
 
+const ORDERED = { topics: [{ match: 't', order_by: 'key' }] }
+
 void suite('headers over HTTP', { concurrency: true }, () => {
   void test('headers_json keeps the case of names, and must be an object of strings', async (t) => {
-    const nsqd = await runNsqd(t)
+    const nsqd = await runNsqd(t, ORDERED)
     const send = (json: string): Promise<string> =>
       publish(nsqd, `/pub?topic=t&key=k&headers_json=${encodeURIComponent(json)}`, 'body')
     for (const json of ['', '{', '[]', 'null', '{"a":1}'])
@@ -42,7 +44,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
   })
 
   void test('/pub/batch stores each message with its own options, or none if one is invalid', async (t) => {
-    const nsqd = await runNsqd(t)
+    const nsqd = await runNsqd(t, ORDERED)
     await fetch(`http://${nsqd.httpAddress}/channel/declare?topic=t&channel=c&queue=true`, {
       method: 'PUT',
       body: '{}',
@@ -69,7 +71,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
   })
 
   void test('/pub takes headers from the request and its parameters', async (t) => {
-    const nsqd = await runNsqd(t)
+    const nsqd = await runNsqd(t, ORDERED)
     const target = '/pub?topic=t&key=c%C3%A97&id=order-17&ttl=1m30s'
     const headers = { 'X-NSQExt-TraceParent': '00-1-2-01', traceparent: 'not asked for' }
     assert.equal(await publish(nsqd, target, 'all', headers), '200 OK')
@@ -86,12 +88,11 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     ])
   })
 
-  void test('/pub and /mpub take a priority, and refuse no value of it', async (t) => {
+  void test('/pub and /mpub take a priority, and refuse one that is not an integer in its range', async (t) => {
     const nsqd = await runNsqd(t, { topics: [{ match: 't', priorities: true }] })
-    assert.equal(await publish(nsqd, '/pub?topic=t&priority=1.5', 'fraction'), '200 OK')
-    assert.equal(await publish(nsqd, '/mpub?topic=t&priority=9999999', 'huge'), '200 OK')
+    for (const target of ['/pub?priority=1.5', '/mpub?priority=9999999', '/pub?priority=high'])
+      assert.match(await publish(nsqd, `${target}&topic=t`, 'x'), /^400 .*INVALID_ARG_PRIORITY/)
     assert.equal(await publish(nsqd, '/pub?topic=t&priority=5', 'last'), '200 OK')
-    assert.equal(await publish(nsqd, '/pub?topic=t&priority=high', 'invalid'), '200 OK')
     assert.equal(await publish(nsqd, '/pub?topic=t&priority=', 'empty'), '200 OK')
     assert.equal(await publish(nsqd, '/mpub?topic=t&priority=-1.0', 'a\nb'), '200 OK')
     const target = `http://${nsqd.httpAddress}/receive?topic=t&channel=c&max=7`
@@ -99,7 +100,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     const { messages } = (await response.json()) as { messages: { body: string }[] }
     assert.deepEqual(
       messages.map(({ body }) => body),
-      ['a', 'b', 'fraction', 'huge', 'invalid', 'empty', 'last'],
+      ['a', 'b', 'empty', 'last'],
     )
   })
 
@@ -128,14 +129,10 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     const nsqd = await runNsqd(t)
     await publish(nsqd, '/pub?topic=ttl&ttl=0:01:30', 'x')
     assert.deepEqual(await stored(nsqd, 'ttl'), [[{ '##ttl': '90000' }, 'x']])
-    const later = [
-      'defer=0:30:00',
-      'defer=PT30M',
-      'delay=30m',
-      'delay=0:30:00',
-      'delay=0&defer=30m',
-    ]
-    const now = ['delay=1800000', 'delay=soon', 'delay=-1s', 'delay', 'delay=30m&defer=0']
+    const later = ['defer=0:30:00', 'defer=PT30M', 'delay=30m', 'delay=0:30:00']
+    const now = ['delay=0', 'defer=0']
+    for (const query of ['delay=1800000', 'delay=-1s', 'delay', 'delay=30m&defer=0'])
+      assert.match(await publish(nsqd, `/pub?topic=t&${query}`, 'x'), /^400 .*INVALID_ARG_DELAY/)
     await publish(nsqd, '/topic/create?topic=t', '')
     await publish(nsqd, '/channel/create?topic=t&channel=c', '')
     for (const query of [...later, ...now])
@@ -215,7 +212,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     const nsqd = await runNsqd(t)
     const ids = [
       await publish(nsqd, '/pub?topic=t&answer=id', 'plain'),
-      await publish(nsqd, '/pub?topic=t&answer=id&key=k&defer=1', 'with headers'),
+      await publish(nsqd, '/pub?topic=t&answer=id&ttl=1h&defer=1', 'with headers'),
     ]
     using client = await Client.open(nsqd.tcpAddress)
     await client.subscribe('t', 'c', 10)

@@ -70,7 +70,7 @@ void test('/pub publishes its body and answers OK', async (t) => {
     'one\n\0two',
   )
   assert.deepEqual([status, body, contentType, nsqContentType], [200, 'OK', TEXT, NSQ])
-  await call(nsqd.httpAddress, 'POST', '/pub?topic=t&topic=other', 'x'.repeat(MAX_MSG_SIZE), true)
+  await call(nsqd.httpAddress, 'POST', '/pub?topic=t&topic=t', 'x'.repeat(MAX_MSG_SIZE), true)
   assert.deepEqual(await consume(nsqd, 't', 2), ['one\n\0two', 'x'.repeat(MAX_MSG_SIZE)])
 })
 
@@ -196,7 +196,7 @@ void test('/pub with a channel delivers to that channel only', async (t) => {
   const { status, body: id } = await call(
     nsqd.httpAddress,
     'POST',
-    `${target}&answer=id&key=k`,
+    `${target}&answer=id&ttl=1h`,
     'two',
   )
   assert.equal(status, 200)
@@ -212,7 +212,7 @@ void test('/pub with a channel delivers to that channel only', async (t) => {
 })
 
 test('/mpub applies key to every message', async (t) => {
-  const nsqd = await runNsqd(t)
+  const nsqd = await runNsqd(t, { topics: [{ match: 't', order_by: 'key' }] })
   for (const key of ['k', ''])
     await call(nsqd.httpAddress, 'POST', `/mpub?topic=t&key=${key}`, 'a\nb')
   const { messages } = JSON.parse((await call(nsqd.httpAddress, 'GET', '/peek?topic=t')).body)
@@ -220,6 +220,14 @@ test('/mpub applies key to every message', async (t) => {
     messages.map(({ headers }: { headers?: Record<string, string> }) => headers?.['##key']),
     ['k', 'k', undefined, undefined],
   )
+})
+
+test('a batch with a key that orders nothing is refused whole', async (t) => {
+  const nsqd = await runNsqd(t)
+  const batch = JSON.stringify({ messages: [{ body: 'a' }, { body: 'b', key: 'k' }] })
+  const { status, body } = await call(nsqd.httpAddress, 'POST', '/pub/batch?topic=t', batch)
+  assert.deepEqual([status, JSON.parse(body).message], [400, 'KEY_UNUSED'])
+  assert.equal(nsqd.broker.find('t'), undefined)
 })
 
 test('/mpub ignores a defer of less than a second, as NSQ does, and logs that', async (t) => {

@@ -106,6 +106,9 @@ test('every declared parameter is read through its parser in the table', async (
       // With a position, the request also says itself which messages the channel gets.
       if (name === 'cluster' || name === 'request_id' || name === 'discard')
         for (const other of ['from', 'except']) query.delete(other)
+      // The topic has no order, so a key would be refused first.
+      if (route.path.endsWith('pub') && name !== 'key') query.delete('key')
+      if (route.path === '/mpub' && name === 'key') query.set('key', '')
       // It excludes `defer`.
       if (route.path === '/pub' && name !== 'delay') query.delete('delay')
       if (name === 'cluster' && route.path === '/channel/seek') continue

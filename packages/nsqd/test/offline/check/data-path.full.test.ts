@@ -239,7 +239,7 @@ describe('a check of a data path', () => {
   it('accepts messages with headers, and reports broken headers', async (t) => {
     const dataPath = await temporaryFolder(t)
     const nsqd = await runNsqd(t, { dataPath })
-    await post(nsqd, '/pub?topic=Orders&key=c7', 'body')
+    await post(nsqd, '/pub?topic=Orders&ttl=1d', 'body')
     await nsqd.close()
     assert.deepEqual(await problemsOf(dataPath), [])
     const state = path.join(folderOf(dataPath), 'topic.json')

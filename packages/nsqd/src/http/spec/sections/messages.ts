@@ -1,7 +1,7 @@
 // The routes that publish, show and change messages.
 
 import { text } from '@tsq/admin/fields'
-import { isObject } from '@tsq/protocol'
+import { isObject, MAX_PRIORITY, parseInteger } from '@tsq/protocol'
 
 import type { Section } from '../endpoint.ts'
 import {
@@ -52,9 +52,12 @@ const priority = checked(
   text(
     'An integer, 0 by default. A channel with the setting `priorities` delivers the lowest first.',
   ).schema,
-  (given) => (/^(?:[+-]?\d+)?$/.test(given) ? given : undefined),
-  'an integer',
+  (given) =>
+    given === '' || Math.abs(parseInteger(given) ?? Infinity) <= MAX_PRIORITY ? given : undefined,
+  `an integer from -${MAX_PRIORITY} to ${MAX_PRIORITY}`,
 )
+const KEY =
+  'The key by which `order_by` and `fair_by` group messages. It is refused if the topic and its channels have neither.'
 const DURABLE =
   'With `durable=true`, the messages are events. From then on the topic is synced, or replicated on a node that replicates, unless it states another `durability`.'
 const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED DURABILITY_UNAVAILABLE EXITING' }
@@ -80,7 +83,7 @@ export const MESSAGES = {
     optional: {
       defer,
       delay,
-      key: anyText('The key by which `order_by` and `fair_by` group messages.'),
+      key: anyText(KEY),
       id: anyText(
         'The publish id, by which `dedupe_by` recognizes duplicates. A message whose id belongs to another body, name or key is refused with `ID_TAKEN`.',
       ),
@@ -114,7 +117,7 @@ export const MESSAGES = {
     body: BYTES,
     returns: [TEXT],
     errors: {
-      400: 'MSG_EMPTY INVALID_DEFER INVALID_HEADER',
+      400: 'MSG_EMPTY INVALID_DEFER INVALID_HEADER KEY_UNUSED',
       ...NO_CHANNEL,
       409: 'IDS_NOT_TRACKED ID_TAKEN',
       413: 'MSG_TOO_BIG',
@@ -137,7 +140,7 @@ export const MESSAGES = {
         false,
       ),
       // NSQ ignores it, so an empty one stays harmless.
-      key: textIfAny('The key by which `order_by` and `fair_by` group messages.'),
+      key: textIfAny(KEY),
       ttl,
       priority,
       durable: flag(DURABLE),
@@ -145,7 +148,7 @@ export const MESSAGES = {
     body: BYTES,
     returns: [TEXT],
     errors: {
-      400: 'INVALID_HEADER',
+      400: 'INVALID_HEADER KEY_UNUSED',
       ...NO_TOPIC,
       409: 'ID_TAKEN',
       413: 'MSG_TOO_BIG BAD_BODY BAD_MESSAGE',
@@ -167,7 +170,7 @@ export const MESSAGES = {
     body: 'PublishBatch',
     returns: ['PublishedBatch'],
     errors: {
-      400: 'MSG_EMPTY INVALID_BODY INVALID_DEFER INVALID_HEADER',
+      400: 'MSG_EMPTY INVALID_BODY INVALID_DEFER INVALID_HEADER KEY_UNUSED',
       ...NO_CHANNEL,
       409: 'IDS_NOT_TRACKED ID_TAKEN',
       413: 'MSG_TOO_BIG',

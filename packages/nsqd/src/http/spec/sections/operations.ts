@@ -70,7 +70,6 @@ export const OPERATIONS = {
   'POST /drain': {
     summary: 'Refuse publishes, deliver the backlog, then exit',
     permission: 'operate',
-    refuses: 'selectors',
     returns: ['Draining'],
   },
   'POST /departed/forget': {

@@ -47,7 +47,7 @@ export const RECEIVING = {
   'POST /receive': {
     summary: 'Wait for messages, and lease them',
     notes:
-      'It responds as soon as it has a message, and creates the topic and the channel if necessary. The routes of this section also read their parameters from a JSON or form body, and refuse unknown ones. The request header `X-Tsq-Worker` asks for the rules of a job worker, under which an expired lease uses no attempt.',
+      'It responds as soon as it has a message, and creates the topic and the channel if necessary. A channel that nobody has declared gets the retry defaults of events. The routes of this section also read their parameters from a JSON or form body, and refuse unknown ones. The request header `X-Tsq-Worker` asks for the rules of a job worker, under which an expired lease uses no attempt.',
     permission: 'subscribe',
     isCheckedByHandler: true,
     required: { topic: topicOfChannel, channel },
@@ -62,7 +62,7 @@ export const RECEIVING = {
         absent: (): number => DEFAULT_WAIT_MS,
       },
       lease: duration(
-        'How long the messages are yours unless you extend that: `--msg-timeout` (`1m`) by default, and from `1s` to `--max-msg-timeout` (`15m`) or a longer `max_run_time`.',
+        "How long the messages are yours unless you extend that: `--msg-timeout` (`1m`) by default, and from `1s` to the channel's `max_run_time` (`1d`), or to `--max-msg-timeout` if that is set.",
         MIN_LEASE_MS,
       ),
       finish: tokens('Tokens to finish first.'),

@@ -17,7 +17,6 @@ export const onChannel = {
   permission: 'manage_channel',
   required: topicAndChannel,
   optional: inCluster,
-  refuses: 'selectors',
   errors: { ...NO_CHANNEL, ...NOT_DURABLE },
 } as const
 export const discarding = {

@@ -29,7 +29,6 @@ const onTopic = {
   permission: 'manage',
   required: { topic },
   optional: inCluster,
-  refuses: 'selectors',
   errors: { ...NO_TOPIC, ...NOT_DURABLE },
 } as const
 const pausing = {

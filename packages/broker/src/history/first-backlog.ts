@@ -1,0 +1,101 @@
+// The messages that waited for a topic's first channel. See docs/dev/delivery.md#the-backlog-of-the-first-channel.
+
+import type { StoredBacklog } from '../storage/stored-state.ts'
+import type { Alarms, AlarmTarget } from '../time/alarms.ts'
+import type { Clock } from '../time/clock.ts'
+
+/** How long after the first durable channel the others count as deployed with it. */
+export const SHARED_FOR_MS = 600_000
+
+/**
+ * Keeps a log's first backlog for the channels that are still to come. After an ephemeral channel has read the backlog, it
+ * stays for the first durable channel. After that channel, it stays for {@link SHARED_FOR_MS}, together with all later messages.
+ */
+export class FirstBacklog implements AlarmTarget {
+  alarmAt = Infinity
+  alarmSlot = -1
+  /** Undefined unless messages are kept. */
+  stored: StoredBacklog | undefined
+  readonly #clock: Clock
+  readonly #alarms: Alarms
+  readonly #onChange: () => void
+
+  /** @param onChange must save {@link stored}, and delete the messages that are no longer kept. */
+  constructor(shared: { readonly clock: Clock; readonly alarms: Alarms }, onChange: () => void) {
+    this.#clock = shared.clock
+    this.#alarms = shared.alarms
+    this.#onChange = onChange
+  }
+
+  restore(stored: StoredBacklog | undefined): void {
+    this.stored = stored
+    if (stored?.sharedUntilMs === undefined) return
+    // The time may come from another clock.
+    const leftMs = Math.min(stored.sharedUntilMs - this.#clock.wallMs(), SHARED_FOR_MS)
+    this.#alarms.set(this, this.#clock.now() + Math.max(leftMs, 0))
+  }
+
+  /** The oldest message that is kept; Infinity if there is none. */
+  get from(): number {
+    return this.stored?.from ?? Infinity
+  }
+
+  /** Every message from this one on is kept; Infinity if there is no such message. */
+  get sharedFrom(): number {
+    return this.stored?.sharedUntilMs === undefined ? Infinity : this.stored.from
+  }
+
+  /** Whether a message of the range, end exclusive, has waited for the first channel. */
+  keeps(from: number, to: number): boolean {
+    return this.stored !== undefined && from < this.stored.end && to > this.stored.from
+  }
+
+  /** Where a new durable channel begins; Infinity if it gets only what no channel has yet. */
+  startOf(shares: boolean): number {
+    return shares || this.sharedFrom === Infinity ? this.from : Infinity
+  }
+
+  /**
+   * Call this when a channel is created.
+   *
+   * @param shares whether the channel leaves the backlog to others too, as those of tsq's libraries do.
+   * @param waiting the messages that the log has kept for its first channel, if this is that channel and there are any.
+   */
+  channelCreated(isDurable: boolean, shares: boolean, waiting?: StoredBacklog): void {
+    const { stored } = this
+    if (stored?.sharedUntilMs !== undefined) return
+    const kept = waiting ? { from: Math.min(this.from, waiting.from), end: waiting.end } : stored
+    if (kept === undefined) return
+    if (!shares) {
+      // As in NSQ, this channel takes what it has got. An ephemeral one has not got what is kept here.
+      if (isDurable) this.clear()
+    } else if (isDurable) {
+      this.restore({ ...kept, sharedUntilMs: Math.ceil(this.#clock.wallMs() + SHARED_FOR_MS) })
+      this.#onChange()
+    } else if (kept !== stored) {
+      this.stored = kept
+      this.#onChange()
+    }
+  }
+
+  /** Ends the sharing early. What no durable channel has got yet stays. */
+  stopSharing(): void {
+    if (this.sharedFrom < Infinity) this.clear()
+  }
+
+  clear(): void {
+    if (this.stored === undefined) return
+    this.stored = undefined
+    this.stop()
+    this.#onChange()
+  }
+
+  wake(): number {
+    this.clear()
+    return Infinity
+  }
+
+  stop(): void {
+    this.#alarms.drop(this)
+  }
+}

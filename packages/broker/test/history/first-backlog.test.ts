@@ -1,0 +1,105 @@
+// The messages that waited for a topic's first channel also reach the channels that are deployed with it.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import type { ChannelName } from '@tsq/protocol'
+
+import { SHARED_FOR_MS } from '../../src/history/first-backlog.ts'
+import { bodies } from '../support/consumer.ts'
+import { bodiesOf, drain, freshFiles, ManualBroker } from '../support/manual-broker.ts'
+
+function withBacklog(files = freshFiles()): ManualBroker {
+  const broker = new ManualBroker(files)
+  broker.publishMany('t', bodies(1, 3))
+  broker.run()
+  return broker
+}
+
+/** Creates a channel as one of tsq's libraries does, and finishes all of its messages. */
+function consume(broker: ManualBroker, name: string): string[] {
+  broker.topic('t').channel(name as ChannelName, undefined, true)
+  const consumer = broker.subscribe('t', name)
+  broker.run()
+  const got = consumer.finishAll()
+  consumer.leave()
+  broker.advance(5_000)
+  return got
+}
+
+/** Fills further segments, and lets the broker delete those that it does not need. */
+function passSegments(broker: ManualBroker, channel: string): void {
+  const consumer = broker.subscribe('t', channel)
+  for (let i = 0; i < 3; i++) {
+    broker.topic('t').log.seal()
+    broker.publishAndRun('t', 'later')
+    consumer.finishAll()
+    broker.advance(5_000)
+  }
+  consumer.leave()
+}
+
+test('a second channel gets the backlog and all that has followed it, also after a restart', async () => {
+  const files = freshFiles()
+  const first = withBacklog(files)
+  assert.deepEqual(consume(first, 'billing'), bodies(1, 3))
+  passSegments(first, 'billing')
+  await first.close()
+  const second = new ManualBroker(files)
+  assert.deepEqual(consume(second, 'mail'), [...bodies(1, 3), 'later', 'later', 'later'])
+})
+
+test('the sharing ends, and the messages are then deleted', () => {
+  const broker = withBacklog()
+  consume(broker, 'billing')
+  passSegments(broker, 'billing')
+  assert.equal(broker.topic('t').log.firstSequence, 1)
+  broker.advance(SHARED_FOR_MS)
+  assert.ok(broker.topic('t').log.firstSequence > 3)
+  assert.deepEqual(consume(broker, 'mail'), [])
+})
+
+test("NSQ's clients neither get a share nor leave one", () => {
+  const shared = withBacklog()
+  consume(shared, 'billing')
+  assert.deepEqual(drain(shared, 't', 'mail'), [])
+  const taken = withBacklog()
+  assert.equal(drain(taken, 't', 'billing').length, 3)
+  assert.deepEqual(consume(taken, 'mail'), [])
+})
+
+test('without a backlog, a second channel gets only later messages', () => {
+  const broker = new ManualBroker(freshFiles())
+  consume(broker, 'billing')
+  passSegments(broker, 'billing')
+  assert.deepEqual(consume(broker, 'mail'), [])
+})
+
+test('a deleted channel does not get the backlog again', () => {
+  const broker = withBacklog()
+  consume(broker, 'billing')
+  broker.topic('t').deleteChannel('billing' as ChannelName)
+  assert.deepEqual(consume(broker, 'billing'), [])
+})
+
+test('an ephemeral channel leaves the backlog for as long as it takes, but not what it alone has got', async () => {
+  const files = freshFiles()
+  const first = withBacklog(files)
+  first.topic('t').channel('cache#ephemeral' as ChannelName, undefined, true)
+  passSegments(first, 'cache#ephemeral')
+  first.advance(10 * SHARED_FOR_MS)
+  await first.close()
+  const got = bodiesOf(drain(new ManualBroker(files), 't', 'billing'))
+  assert.deepEqual(
+    got.filter((body) => body !== 'later'),
+    bodies(1, 3),
+  )
+  assert.ok(got.length < 6)
+})
+
+test('emptying the topic discards what an ephemeral channel has left', () => {
+  const broker = withBacklog()
+  assert.deepEqual(consume(broker, 'cache#ephemeral'), bodies(1, 3))
+  broker.topic('t').empty()
+  assert.deepEqual(consume(broker, 'billing'), [])
+})
