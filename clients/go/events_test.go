@@ -127,7 +127,7 @@ func TestAnEventMayLackEveryOptionalField(t *testing.T) {
 	handler := func(context.Context, *tsq.Event[extras]) error { return nil }
 	defer s.run(tsq.NewTopic[extras](s.client, "q").Consumer("c", handler, nil))()
 	s.await(1, tsq.Finished)
-	equal(t, s.log.count("an event's JSON does not fit"), 1)
+	equal(t, s.log.count("does not fit"), 0)
 }
 
 func TestAnOutageEndsTheSplitting(t *testing.T) {

@@ -30,7 +30,8 @@ var fieldChecks sync.Map
 // A fieldCheck compares the keys of a JSON object with the fields of the type that it is decoded into.
 // That takes a second decoding, so it is done only when the decoded data has an empty field.
 type fieldCheck struct {
-	fields []jsonField // empty unless the type is a struct that encoding/json fills
+	fields      []jsonField // empty unless the type is a struct that encoding/json fills
+	hasRequired bool        // whether some field is neither a pointer nor omitted when empty
 }
 
 type jsonField struct {
@@ -47,7 +48,7 @@ func fieldCheckOf(kind reflect.Type) *fieldCheck {
 	if kind.Kind() == reflect.Struct && !hasOwnEncoding(kind) {
 		for _, field := range reflect.VisibleFields(kind) {
 			tag := field.Tag.Get("json")
-			name, _, _ := strings.Cut(tag, ",")
+			name, options, _ := strings.Cut(tag, ",")
 			nested := structIn(field.Type)
 			// The fields of an embedded struct are among the visible ones.
 			isEmbedded := field.Anonymous && name == "" && nested != nil
@@ -55,6 +56,7 @@ func fieldCheckOf(kind reflect.Type) *fieldCheck {
 				continue
 			}
 			check.fields = append(check.fields, jsonField{cmp.Or(name, field.Name), field.Index, nested})
+			check.hasRequired = check.hasRequired || field.Type.Kind() != reflect.Pointer && !strings.Contains(options, "omit")
 		}
 	}
 	fieldChecks.Store(kind, check)
@@ -154,10 +156,10 @@ func misspelledKey(body []byte, value reflect.Value, depth int) (problem string)
 	return ""
 }
 
-// foreignKeys describes an object of which a struct takes no key at all.
+// foreignKeys describes an object of which a struct takes no key at all. A struct may lack every optional field.
 func foreignKeys(body []byte, kind reflect.Type, advice string) string {
 	_, keys := objectIn(body)
-	if len(keys) == 0 || slices.ContainsFunc(keys, fieldCheckOf(kind).takes) {
+	if check := fieldCheckOf(kind); !check.hasRequired || len(keys) == 0 || slices.ContainsFunc(keys, check.takes) {
 		return ""
 	}
 	return fmt.Sprintf("it stays empty, since it has none of the keys %.256s; add json tags, or %s", strings.Join(keys, ", "), advice)

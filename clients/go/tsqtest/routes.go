@@ -108,7 +108,7 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 	defer s.mu.Unlock()
 	t := s.topic(cmp.Or(query.Get("topic"), given.Topic))
 	hasKey := given.Key != "" || slices.ContainsFunc(given.Messages, func(m message) bool { return m.Key != "" })
-	if hasKey && !query.Has("declared") && t.settings["order_by"] == nil && t.settings["fair_by"] != "key" {
+	if hasKey && !query.Has("declared") && !t.statesOrder && t.settings["fair_by"] != "key" {
 		return refusal{"KEY_UNUSED", "the key orders nothing, because the topic has no order_by; declare it with order_by=key"}
 	}
 	switch path {
@@ -127,6 +127,7 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 			s.hold(t, until, query.Get("hold_for"))
 			delete(given.Settings, "hold_until") // the library would compare it with the real clock
 		}
+		t.statesOrder = t.statesOrder || given.Settings["order_by"] != nil
 		maps.Copy(t.settings, given.Defaults)
 		maps.Copy(t.settings, given.Settings)
 		return object{"settings": maps.Clone(t.settings), "durability": "memory", "limits": object{"max_own_run_time": maxRunTime.Milliseconds()}}

@@ -56,6 +56,7 @@ type job struct {
 func (j *job) hasNotStarted() bool { return j.State == tsq.Waiting || j.State == tsq.Delayed }
 
 type topic struct {
+	statesOrder  bool // whether order_by was declared, even as off
 	jobs         []*job
 	latest       map[string]*job // by id
 	queueChannel string          // empty unless it is a queue

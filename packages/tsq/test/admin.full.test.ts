@@ -241,7 +241,7 @@ test("nsqadmin's API honours or refuses selectors, and rounds no header", async 
     JSON.parse(await send('POST', 'dead', { ...billing, action: 'drop', limit: 1 })).left,
     6,
   )
-  const changed = JSON.parse(await send('PUT', `settings?${query}`, { max_delay: 3600 }))
+  const changed = JSON.parse(await send('PUT', `settings?${query}`, { alert_after: 3600 }))
   assert.equal(changed.message, '')
   assert.match(changed.warnings.join(), /3\.6 ?s/)
 })
