@@ -73,10 +73,10 @@ function lossIn(value: unknown, text: string): string | undefined {
 function nonFiniteIn(given: unknown, name: string): string | undefined {
   const { toJSON } = (typeof given === 'object' ? (given ?? {}) : {}) as { toJSON?: unknown }
   const value: unknown = typeof toJSON === 'function' ? toJSON.call(given, name) : given
-  if (typeof value === 'number' || value instanceof Number) {
-    if (Number.isFinite(Number(value))) return undefined
+  if (typeof value === 'number') {
+    if (Number.isFinite(value)) return undefined
     const which = name === '' ? 'a value' : JSON.stringify(name)
-    return `${which} is ${Number(value)}, which becomes null; write null, or the number as a string`
+    return `${which} is ${value}, which becomes null; write null, or the number as a string`
   }
   if (typeof value !== 'object' || value === null) return undefined
   const isList = Array.isArray(value) || ArrayBuffer.isView(value)

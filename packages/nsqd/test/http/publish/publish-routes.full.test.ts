@@ -224,8 +224,8 @@ test('/mpub applies key to every message', async (t) => {
 
 test('a batch with a key that orders nothing is refused whole', async (t) => {
   const nsqd = await runNsqd(t)
-  const batch = JSON.stringify({ messages: [{ body: 'a' }, { body: 'b', key: 'k' }] })
-  const { status, body } = await call(nsqd.httpAddress, 'POST', '/pub/batch?topic=t', batch)
+  const json = JSON.stringify({ messages: [{ body: 'a' }, { body: 'b', key: 'k' }] })
+  const { status, body } = await call(nsqd.httpAddress, 'POST', '/pub/batch?topic=t', json)
   assert.deepEqual([status, JSON.parse(body).message], [400, 'KEY_UNUSED'])
   assert.equal(nsqd.broker.find('t'), undefined)
 })
