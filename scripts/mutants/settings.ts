@@ -13,7 +13,7 @@ export const SETTING_MUTANTS: readonly Mutant[] = [
   {
     name: 'settings: confirms jobs and events without a sync',
     file: 'broker/dist/src/part/level.js',
-    text: '!isReplicated && (this.hasEvents || settings.hasJobsOrEvents)',
+    text: 'this.hasEvents || settings.hasJobsOrEvents',
     replacement: 'false',
     caughtBy: LEVELS,
   },
