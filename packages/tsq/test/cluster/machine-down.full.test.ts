@@ -51,7 +51,11 @@ for (const mode of ['partitioned', 'replicated'] as const) {
       const options = await optionsFor(t, running, `127.0.0.1:${await findFreePort()}`)
       using admin = new Admin({ ...options, wholeCluster: true, requestTimeoutMs: 120_000 })
 
-      await admin.setTopicSettings('t', { ttl: '2d' })
+      // Nobody can count what the limit would discard of the stopped node's own messages.
+      const discard = mode === 'replicated'
+      if (discard)
+        await assert.rejects(admin.setTopicSettings('t', { ttl: '2d' }), { code: 'WOULD_DISCARD' })
+      await admin.setTopicSettings('t', { ttl: '2d' }, { discard })
       await admin.createChannel('t', 'new')
       await admin.setChannelSettings('t', 'new', { max_attempts: 3 })
       await admin.pauseChannel('t', 'new')

@@ -21,7 +21,7 @@ const SAMPLES: Record<string, Sample> = {
   'POST /topic/create': { params: { topic: 'other' } },
   'POST /topic/empty': { before: [PAUSE_TOPIC, 'POST /pub?topic=q&id=added'] },
   'POST /topic/unpause': { before: [PAUSE_TOPIC] },
-  'PUT /topic/settings': { body: { ttl: '99h' } },
+  'PUT /topic/settings': { params: { discard: 'true' }, body: { ttl: '99h' } },
   'POST /channel/create': { params: { channel: 'other' } },
   'PUT /channel/declare': { params: { channel: 'other' }, body: {} },
   'POST /channel/unpause': { before: [`POST /channel/pause?${QUEUE}&cluster=true`] },
