@@ -38,6 +38,9 @@ test('the node of tsq up grows with full queues, and a backup of the cluster has
     ...guides.blocksIn(guide).filter(({ commands }) => commands.includes('tsq cluster grow')),
     unprinted(`application describe | diff before -
       tsq backup $(nats) cluster.tsqbackup
+      if tsq restore --replace $(nats) cluster.tsqbackup 2> refusal; then exit 1; fi
+      grep 'Nothing was changed; to accept that, add --yes' refusal
+      application describe | diff before -
       down; rm -r tsq-data; up --replicated
       tsq restore $(nats) cluster.tsqbackup
       application describe | diff before -
