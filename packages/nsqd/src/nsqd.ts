@@ -27,7 +27,7 @@ import { pushStatistics } from './stats/push.ts'
 import { stayAlive, SystemClock } from './system/system-clock.ts'
 import { maxWaitingRequests, segmentLimit, shareDescriptors } from './system/descriptors.ts'
 import { Drain, EXIT_NOT_DRAINED } from './drain.ts'
-import { warnOfLostOptions } from './embedded/saved-options.ts'
+import { checkSavedTables, warnOfLostOptions } from './embedded/saved-options.ts'
 import { FlowMonitor } from './flow/monitor.ts'
 import { WarningsFile } from './flow/warnings-file.ts'
 import { reportUnfinishedRestore, unfinishedRestoreIn } from './offline/backup/staging.ts'
@@ -142,6 +142,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     const lock = await lockForWriting(dataPath)
     let nsqd: Nsqd
     try {
+      checkSavedTables({ ...options, dataPath })
       unmarkDrained(lock.path)
       const hadUnfinishedRestore = reportUnfinishedRestore(lock.path, logger)
       // If this start fails, NSQ may run here again. It should fail before a long import, and before

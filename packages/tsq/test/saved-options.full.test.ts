@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { describe, it, mock } from 'node:test'
 
 import { resolveOptions, silentLogger } from '@tsq/daemon'
@@ -71,7 +71,9 @@ describe('nsqd on the data path of an embedded broker', () => {
     using folder = new TempFolder('saved-options')
     await embed(folder, GIVEN)
     const topics = [{ match: 'orders', order_by: 'json:/customer', max_attempts: 3 }]
-    assert.deepEqual(await warningsOf(folder, { maxMsgSize: GIVEN.maxMsgSize, topics }), [
+    const schedules = GIVEN.schedules.map((table) => ({ ...table, name: 'other' }))
+    const options = { maxMsgSize: GIVEN.maxMsgSize, topics, schedules }
+    assert.deepEqual(await warningsOf(folder, options), [
       'ack_after = "write" (now "fsync")',
       'msg_timeout = "1.5s" (now "1m0s")',
       'max_req_timeout = "168h0m0s" (now "1h0m0s")',
@@ -83,6 +85,17 @@ describe('nsqd on the data path of an embedded broker', () => {
       'max_attempts = 5 for topics "orders"',
       'count_requeues = false for topics "orders"',
       `to keep these options, start with --config=${folder.at('embedded.cfg')}; to drop them, delete that file`,
+      'SCHEDULE(job): deleted, because the configuration no longer has it',
+    ])
+  })
+
+  it("does not start without the broker's topics and schedules", async () => {
+    using folder = new TempFolder('saved-options')
+    await embed(folder, GIVEN)
+    await assert.rejects(warningsOf(folder, {}), /with topics and schedules, .* --config=/)
+    await assert.rejects(warningsOf(folder, { topics: GIVEN.topics }), /with schedules, /)
+    rmSync(folder.at('embedded.cfg'))
+    assert.deepEqual(await warningsOf(folder, {}), [
       'SCHEDULE(job): deleted, because the configuration no longer has it',
     ])
   })

@@ -1,7 +1,8 @@
 // openBroker()'s options are in the program, so an nsqd that later serves its data path would silently run without
-// them. The broker saves them as a configuration file, and nsqd names each one that it does not have. nsqd does not
+// them. The broker saves them as a configuration file, and nsqd names each one that it does not have, or does not start. It does not
 // apply the file by itself: its flags and configuration remain the only source of its options.
 
+import { existsSync } from 'node:fs'
 import path from 'node:path'
 
 import { type ConfigTable, exists, type Logger, type Option, resolveOptions } from '@tsq/daemon'
@@ -12,7 +13,7 @@ import { NodeFiles } from '../system/node-files.ts'
 
 const FILE = 'embedded.cfg'
 const HEADER = `# The options of the last openBroker() on this data path, for nsqd --config or tsq up --config.
-# openBroker() overwrites this file. nsqd warns while its own options differ; delete the file to stop that.
+# openBroker() overwrites this file. nsqd warns, or does not start, while its own options differ; delete the file to stop that.
 `
 /** The options that openBroker() documents, except for the tables. */
 const NAMES = [
@@ -79,6 +80,30 @@ export function saveOptions(dataPath: string, given: Partial<NsqdOptions>, logge
   } catch (error) {
     logger.error(`cannot save the broker's options in ${file}: ${(error as Error).message}`)
   }
+}
+
+/**
+ * Without the broker's tables, nsqd would delete its schedules, and stop ordering and keeping its messages. An nsqd with
+ * tables of its own has been configured for this data path, so {@link warnOfLostOptions} only names the differences.
+ *
+ * @throws if the broker had `topics` or `schedules`, and nsqd has none.
+ */
+export function checkSavedTables(options: NsqdOptions): void {
+  const file = path.join(options.dataPath, FILE)
+  if (!existsSync(file)) return
+  const saved = resolveOptions(nsqdOptions, {
+    program: 'nsqd',
+    argv: [`--config=${file}`],
+    env: {},
+  })
+  if (saved.kind !== 'options') return
+  const lost = (['topics', 'schedules'] as const).filter(
+    (kind) => saved.values[kind].length > 0 && options[kind].length === 0,
+  )
+  if (lost.length === 0) return
+  throw new Error(
+    `openBroker() has run here with ${lost.join(' and ')}, which this nsqd lacks. To keep them, start with --config=${file}; to drop them, delete that file`,
+  )
 }
 
 export function warnOfLostOptions(given: NsqdOptions, logger: Logger): void {
