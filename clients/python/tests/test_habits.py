@@ -4,6 +4,7 @@ import asyncio
 import copy
 import multiprocessing
 import pickle
+import subprocess
 import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -96,17 +97,23 @@ def test_an_option_in_a_place_that_nothing_reads_is_reported(server, caplog):
     assert all(one in message for one, message in zip(advice, caplog.messages, strict=True))
 
 
-@pytest.mark.parametrize(
-    ("result", "advice"),
-    [
-        (threading.Thread(), "Thread with join()"),
-        (multiprocessing.Process(), "Process with join()"),
-    ],
-)
-def test_work_that_a_handler_may_mean_to_leave_running_is_reported(server, caplog, result, advice):
-    Queue("mail").add_bulk([NewJob(1), NewJob(2)])
-    server.run("mail", lambda job: result)
-    assert (server.jobs("mail"), said(caplog, advice)) == ([], [True])
+def test_a_job_ends_with_the_thread_that_its_handler_returns(server):
+    ended = []
+
+    def handle(job):
+        (thread := threading.Timer(0.05, ended.append, [job.data])).start()
+        return thread
+
+    Queue("mail").add(1)
+    server.run("mail", handle)
+    assert (server.jobs("mail"), ended) == ([], [1])
+
+
+def test_a_job_fails_with_the_process_that_its_handler_returns(server):
+    id = (queue := Queue("mail")).add(1).id
+    with pytest.raises(ChildProcessError, match="exited with 3"):
+        server.run("mail", lambda job: subprocess.Popen(["sh", "-c", "exit 3"]))
+    assert queue.find(id).state == "waiting"
 
 
 @pytest.mark.parametrize("result", [True, 0, "sent", [], [False], {"a": 1}])
@@ -126,6 +133,8 @@ def test_an_ordinary_result_is_not(server, caplog, result):
         (said, "call that"),
         (map(print, []), "for loop"),
         (NewJob(2), "call add()"),
+        (threading.Thread(), "nothing starts"),
+        (multiprocessing.Process(), "nothing starts"),
     ],
 )
 @pytest.mark.parametrize("is_async", [False, True])
@@ -168,14 +177,15 @@ def test_the_work_that_a_handler_returns_is_awaited(queue, kind, fails):
         assert (sorted(ended), found.error) == ([0, 0.2], "KeyError: 0" if fails else None)
 
 
-def test_a_response_that_is_caught_is_reported(server, caplog):
+def test_a_response_that_is_caught_fails_the_attempt(server):
     def handle(job):
         with suppress(Exception):
             raise Postpone(5)
 
-    Queue("mail").add(1)
-    server.run("mail", handle)
-    assert said(caplog, "raise it") == [True]
+    id = (queue := Queue("mail")).add(1).id
+    with pytest.raises(ValueError, match="raise it"):
+        server.run("mail", handle)
+    assert queue.find(id).state == "waiting"
 
 
 def test_a_function_that_needs_an_event_loop_gets_advice(queue, caplog):

@@ -170,7 +170,8 @@ class Batcher:
             if len(self._tasks) < self.concurrency:
                 self._start([self._alone.pop(0)])
             elif self._alone[0].due <= loop.time():
-                self._alone.pop(0).settle(Postpone(_MAX_WAIT_ALONE))
+                # The current context may be that of another message, which is not postponed.
+                self._alone.pop(0).settle(Context().run(Postpone, _MAX_WAIT_ALONE))
             else:
                 self._timer = loop.call_later(_STOP_CHECK, self._start_due)
                 return

@@ -3,14 +3,14 @@
 import asyncio
 import concurrent.futures
 import inspect
-import sys
 from collections.abc import Iterator
 from functools import partial
 from types import AsyncGeneratorType, FunctionType, GeneratorType, MethodType
 from typing import Any
 
 from .._models import NewJob, Notices
-from .._runtime import running_job, warn_once
+from .._runtime import running_job
+from .background import is_background_work, wait_for
 
 _MAX_DEPTH = 3
 """How many levels of lists, tuples, sets and dicts are searched for work and failures."""
@@ -20,12 +20,6 @@ _NEVER_RUN = [
     (FunctionType | MethodType | partial, "a function, which nothing runs; call that"),
     (map | filter, "a lazy iterator, which nothing runs; write a for loop"),
     (NewJob, "a NewJob, which nothing adds; to add the next job, call add()"),
-]
-_BACKGROUND_WORK = [
-    ("multiprocessing.pool", "AsyncResult", "get"),
-    ("multiprocessing.process", "BaseProcess", "join"),
-    ("subprocess", "Popen", "wait"),
-    ("threading", "Thread", "join"),
 ]
 
 
@@ -71,9 +65,7 @@ def take_handler_result(result: object, notices: Notices) -> None:
     check_result(result)
     if (job := running_job.get()) is not None and job.has_response:
         advice = "raise it, and do not catch it with `except Exception`"
-        warn_once(f"a handler has created a Reject or a Postpone, but finished its job; {advice}")
-    if result is not None:
-        _warn_of_background_work(next(_parts_of(result), None))
+        raise ValueError(f"the handler has created a Reject or a Postpone, but returned; {advice}")
     notices.keep(result)
 
 
@@ -86,10 +78,16 @@ def _parts_of(value: Any, depth: int = _MAX_DEPTH) -> Iterator[object]:
 
 
 def _is_pending(value: object) -> bool:
-    return inspect.isawaitable(value) or isinstance(value, concurrent.futures.Future)
+    return (
+        inspect.isawaitable(value)
+        or isinstance(value, concurrent.futures.Future)
+        or is_background_work(value)
+    )
 
 
 def _awaitable_of(pending: Any) -> Any:
+    if is_background_work(pending):
+        return wait_for(pending)
     is_of_thread = isinstance(pending, concurrent.futures.Future)
     return asyncio.wrap_future(pending) if is_of_thread else pending
 
@@ -101,11 +99,3 @@ def _raise_failure_in(result: object) -> None:
     for part in _parts_of(result):
         if isinstance(part, BaseException):
             raise part
-
-
-def _warn_of_background_work(value: object) -> None:
-    """A handler may mean to leave it running, and then waiting for it would never end."""
-    for module, name, method in _BACKGROUND_WORK:
-        if isinstance(value, getattr(sys.modules.get(module), name, ())):
-            advice = f"do the work in the handler, or wait for the {name} with {method}()"
-            warn_once(f"a handler has returned a {name}, and its job counts as finished; {advice}")
