@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -45,34 +46,49 @@ func encodeData[T any](c *Client, data T) ([]byte, error) {
 				"pass the value itself, or json.RawMessage(text)")
 		}
 	}
-	if bytes.Contains(body, []byte("\ufffd")) && hasInvalidText(reflect.ValueOf(data), maxDepth) {
-		c.warnOnce("a string in a job's data may not be UTF-8, and JSON replaces such bytes; use a field of type []byte")
+	if bytes.Contains(body, []byte("\ufffd")) && hasInvalidText(reflect.ValueOf(data), map[visit]bool{}) {
+		return nil, errors.New("tsq: a string in a job's data is not UTF-8, and JSON would replace such bytes; use a field of type []byte")
 	}
 	return body, c.checkData(reflect.ValueOf(data), body)
 }
 
+// visit identifies a pointer, map or slice, since data may point to itself behind its own MarshalJSON.
+type visit struct {
+	kind    reflect.Type
+	address uintptr
+	length  int
+}
+
 // hasInvalidText tells a replaced byte from a replacement character that the data has had before.
-func hasInvalidText(value reflect.Value, depth int) (found bool) {
-	if depth == 0 {
-		return true // it may
+func hasInvalidText(value reflect.Value, seen map[visit]bool) (found bool) {
+	if kind := value.Kind(); kind == reflect.Pointer || kind == reflect.Map || kind == reflect.Slice {
+		this := visit{kind: value.Type(), address: value.Pointer()}
+		if kind == reflect.Slice {
+			this.length = value.Len()
+		}
+		if seen[this] {
+			return false
+		}
+		seen[this] = true
 	}
 	switch value.Kind() {
 	case reflect.String:
 		return !utf8.ValidString(value.String())
 	case reflect.Pointer, reflect.Interface:
-		return hasInvalidText(value.Elem(), depth-1)
+		return hasInvalidText(value.Elem(), seen)
 	case reflect.Slice, reflect.Array:
 		for i := 0; i < value.Len() && !found; i++ {
-			found = hasInvalidText(value.Index(i), depth-1)
+			found = hasInvalidText(value.Index(i), seen)
 		}
 	case reflect.Map:
 		for entries := value.MapRange(); !found && entries.Next(); {
-			found = hasInvalidText(entries.Key(), depth-1) || hasInvalidText(entries.Value(), depth-1)
+			found = hasInvalidText(entries.Key(), seen) || hasInvalidText(entries.Value(), seen)
 		}
 	case reflect.Struct:
 		for i := 0; i < value.NumField() && !found; i++ {
 			field := value.Type().Field(i)
-			found = (field.IsExported() || field.Anonymous) && hasInvalidText(value.Field(i), depth-1)
+			isWritten := (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-"
+			found = isWritten && hasInvalidText(value.Field(i), seen)
 		}
 	}
 	return found
@@ -96,7 +112,7 @@ func (c *Client) checkData(data reflect.Value, body []byte) error {
 		case "PublishOptions", "NewJob":
 			return fmt.Errorf("tsq: the data is a %v, whose options would be ignored; call Add(ctx, data, options), or AddBulk", data.Type())
 		case "Job", "Message":
-			c.warnOnce("the data is a whole job or message; to add one again, pass job.Data, or json.RawMessage(message.Body)")
+			return errors.New("tsq: the data is a whole job or message; to add one again, pass job.Data, or json.RawMessage(message.Body)")
 		}
 	}
 	if !bytes.Contains(body, []byte("{}")) {

@@ -26,7 +26,7 @@ func TestDataIsRefusedIfSomeOfItWouldBeLost(t *testing.T) {
 	ring := &node{cache: hidden{"x"}}
 	ring.Next = ring
 	for want, all := range map[string][]any{
-		"refused": {hidden{"ann"}, errors.New("no"), &tsq.AddOptions{}, func() {}, struct{ Cause error }{errors.New("no")}, []hidden{{}, {"ann"}}},
+		"refused": {"\xff", map[string][]string{"a": {"\xff"}}, &tsq.Job[int]{}, hidden{"ann"}, errors.New("no"), &tsq.AddOptions{}, func() {}, struct{ Cause error }{errors.New("no")}, []hidden{{}, {"ann"}}},
 		"warned":  {[]byte("{}"), `{"a":1}`},
 		"silent": {
 			nil, struct{}{}, hidden{}, map[string]int{}, json.RawMessage("{}"), "{", ring, struct{ Mail }{}, "\ufffd",

@@ -5,7 +5,7 @@ import { systemTimers, withTimeout } from '@tsq/daemon'
 import { guard, handlerProblem, kindOf } from '@tsq/protocol/calls'
 
 import { WORKER_API } from './arguments/api.ts'
-import { EXPLAINED_OBJECTS, explainJob, warnOfUnrecoverable } from './arguments/likely-mistakes.ts'
+import { EXPLAINED_OBJECTS, explainJob } from './arguments/likely-mistakes.ts'
 import { DrainWatcher } from './draining.ts'
 import { type JobHost, MessageJob } from './job.ts'
 import { refuse } from './options.ts'
@@ -243,9 +243,11 @@ export class Worker<Data> implements QueueWorker {
   #onFailed(error: Error, message: Message, isDeliberate = false): void {
     if (isHandedBack(message) || message.heldLease?.stop !== undefined) return
     if (error instanceof ChildIsPending) return
-    if (message.deadLetterReason === undefined) warnOfUnrecoverable(error)
     // A run is reported once, even if its handler both throws and calls `deadLetter()`.
     message.isFailureReported = true
+    // BullMQ retries no job whose error has this name. The error of a batch does not say which job it means.
+    if (error.name === 'UnrecoverableError' && this.#settings.batch === undefined)
+      message.deadLetter(error)
     this.#settings.onFailed(
       error,
       new MessageJob(message as Message<Data>, this.#host),

@@ -45,6 +45,7 @@ export function jsonText(
   if (number !== undefined) warnOnce(subject, `${subject} loses a number in JSON: ${number}`)
   if (value instanceof Uint8Array) {
     const advice = 'pass the value itself, not its bytes, or encode binary data as base64'
+    if (!isLenient) refuse(`bytes would arrive as an object; ${advice}`)
     warnOnce(subject, `${subject} is written as JSON, so bytes arrive as an object; ${advice}`)
   }
   return text

@@ -22,10 +22,13 @@ const ASCTIME_DATE = /^[A-Z][a-z]{2} [A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d \d{4}$
  */
 export function delayMsOf(delay: Duration | Date, nowMs: number): number {
   if (typeof delay === 'number' && isTimestamp(delay, nowMs)) refuseTimestamp(delay, 'ms')
-  if (isUnixSeconds(delay instanceof Date ? delay.getTime() : delay, nowMs))
+  // Such a Date is in 1970, so the job would run at once. Such a number may be a delay of three weeks.
+  if (delay instanceof Date && isUnixSeconds(delay.getTime(), nowMs))
+    refuseTimestamp(delay.getTime(), 'seconds * 1000')
+  if (isUnixSeconds(delay, nowMs))
     warnOnce(
       'delay',
-      'a delay or its Date looks like a Unix time in seconds, but is read as milliseconds; write new Date(seconds * 1000)',
+      'a delay looks like a Unix time in seconds, but is read as milliseconds; write new Date(seconds * 1000)',
     )
   let ms = typeof delay === 'string' ? parseDuration(delay) : delay
   if (ms instanceof Date) ms = ms.getTime() - nowMs

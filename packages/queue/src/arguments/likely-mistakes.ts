@@ -33,15 +33,6 @@ export function warnOfRunningId(): void {
   )
 }
 
-/** BullMQ retries no job whose error has this name. */
-export function warnOfUnrecoverable(error: Error): void {
-  if (error.name !== 'UnrecoverableError') return
-  warnOnce(
-    'queue.work',
-    'a job that throws an UnrecoverableError is retried like any other; to give up, call job.deadLetter(reason)',
-  )
-}
-
 /** @param subject such as `queue mail`. */
 export function warnOfUnclosed(subject: string, instances: number): void {
   warnOnce(

@@ -133,14 +133,9 @@ export const pub = defineVerb({
     /^(?:delay|defer|countdown|eta|at)$/.test(name)
       ? 'to delay a message, publish it with a library, or with POST /pub?defer=<milliseconds>'
       : undefined,
-  async run({ options, args: { topic, message: words }, warn }) {
+  async run({ options, args: { topic, message: words } }) {
     const problem = problemOf(options, words)
     if (problem !== undefined) throw new UsageError(problem)
-    if (words.includes('-'))
-      warn('publishing "-" as a message; to read standard input, use --file=-')
-    // curl reads a file with this syntax.
-    for (const word of words.filter((one) => /^@[\w./-]+\.(?:json|txt|xml|csv|bin)$/.test(one)))
-      warn(`publishing "${word}" as a message; to read the file, use --file=${word.slice(1)}`)
     const bodies: Buffer[] = words.map((word) => Buffer.from(word))
     for (const file of options.files) bodies.push(await readBody(file, options.isBinary))
     // Each body is a publish of its own, so a later refusal would leave the earlier ones published.
@@ -160,6 +155,11 @@ function problemOf(
   const count = files.length + words.length
   if (count === 0) return 'missing <message>: give a body, or --file (- for standard input)'
   if (files.length > 0 && words.length > 0) return 'give <message> or --file, not both'
+  if (words.includes('-')) return 'to read standard input, write --file=- instead of -'
+  // curl reads a file with this syntax.
+  const named = words.find((word) => /^@[\w./-]+\.(?:json|txt|xml|csv|bin)$/.test(word))
+  if (named !== undefined)
+    return `to read a file, write --file=${named.slice(1)} instead of ${named}`
   if (files.indexOf('-') !== files.lastIndexOf('-')) return '--file=- can be given only once'
   if (skipIfTaken && id === '') return '--skip-if-taken needs --id'
   return id !== '' && count > 1 ? '--id is for a single message' : undefined

@@ -57,7 +57,6 @@ test('an add that would store or do something wrong is refused, and stores nothi
 
 test('an add that may be meant works, with a warning', async (t) => {
   const queue = (await setUp(t)).open()
-  await assertSays('warns', () => queue.add(Buffer.from('{}')), /bytes arrive as an object/)
   await assertSays('warns', () => queue.add({}, { retry: 10 }), /number of runs write attempts/)
 })
 
@@ -209,7 +208,8 @@ test('values that are valid, but likely mistakes, are reported', async (t) => {
   const seconds = Math.floor(Date.now() / 1_000) + 3_600.5
   await assertSays('warns', () => queue.add({}, { id: 'user-undefined' }), /jobs may share it/)
   await assertSays('warns', () => queue.add({}, { delay: seconds }), /seconds \* 1000/)
-  await assertSays('warns', () => queue.add({}, { delay: new Date(seconds) }), /seconds \* 1000/)
+  await assertSays('refuses', () => queue.add({}, { delay: new Date(seconds) }), /seconds \* 1000/)
+  await assertSays('refuses', () => queue.add(Buffer.from('{}')), /bytes would arrive as an object/)
   await assertSays('warns', () => queue.add({ data: {}, options: {} }), /whole first argument/)
   await assertSays('warns', () => queue.cancel('nightly'), /does not stop a schedule/)
   await assertSays(
@@ -256,11 +256,6 @@ for (const [habit, handler, text] of [
     /no to; .*job\.data/,
   ],
   ['adds its own id', (queue: Queue) => queue.add({ to: 'ann' }, { id: 'a' }), /replace: true/],
-  [
-    "throws BullMQ's error",
-    () => Promise.reject(Object.assign(new Error('no'), { name: 'UnrecoverableError' })),
-    /job\.deadLetter/,
-  ],
 ] as const) {
   test(`a handler that ${habit} is told what to write`, async (t) => {
     const { broker, open } = await setUp(t)
@@ -396,4 +391,15 @@ for (const [habit, handler, expected] of [
 test('a worker that is taken for a subscription names close()', async (t) => {
   const worker = (await setUp(t)).open().work(() => {})
   await assertSays('warns', () => loosely(worker)['unsubscribe'], /call close\(\)/)
+})
+
+test("a job that throws BullMQ's UnrecoverableError is not retried", async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open()
+  const failures: string[] = []
+  queue.on('failed', (error) => failures.push(error.message))
+  queue.work(() => Promise.reject(Object.assign(new Error('no'), { name: 'UnrecoverableError' })))
+  await queue.add({}, { id: 'a' })
+  await broker.advance(3_600_000)
+  assert.deepEqual([failures, (await queue.find('a'))?.state], [['no'], 'dead'])
 })

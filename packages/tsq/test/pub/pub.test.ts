@@ -74,7 +74,11 @@ test('tsq pub reads files and standard input with --file, and warns about a body
   const file = folder.at('body')
   writeFileSync(file, '\0\xff', 'latin1')
   assert.equal(await piped('--file', '-', `--file=${file}`), '')
-  assert.match(await piped('-'), /publishing "-" as a message; .* --file=-\n$/)
+  for (const word of ['-', '@order.json']) {
+    const { code, err } = await tsqWith({ input: 'a\n' }, 'pub', address, 't', word)
+    assert.equal(code, 2)
+    assert.match(err, /write --file=\S+ instead of/)
+  }
   const [both, neither, missing] = await Promise.all([
     tsq('pub', address, 't', 'x', `--file=${file}`),
     tsq('pub', address, 't'),
@@ -86,7 +90,7 @@ test('tsq pub reads files and standard input with --file, and warns about a body
   const { messages } = (await response.json()) as { messages: readonly { body_base64: string }[] }
   assert.deepEqual(
     messages.map((message) => atob(message.body_base64)),
-    ['a\nb\n', '\0\xff', '-'],
+    ['a\nb\n', '\0\xff'],
   )
 })
 
