@@ -18,6 +18,7 @@ import { propose } from '../../src/cluster/fleet/proposal.ts'
 import { refusalsOf } from '../../src/cluster/fleet/refusals.ts'
 import type { SurveyedNode } from '../../src/cluster/fleet/survey.ts'
 import { ClusterFolder } from '../../src/cluster/folder.ts'
+import { createSecrets, generate } from '../../src/cluster/generate.ts'
 import { newPlan, type Plan, withMachine, withReplacement } from '../../src/cluster/plan.ts'
 import { installMachines, restartMachines } from '../../src/cluster/rollout.ts'
 import { quoted, type Remote } from '../../src/cluster/ssh.ts'
@@ -207,6 +208,16 @@ test('nodes with logins need a key for their gossip', () => {
   }
   assert.match(problemsWith(''), /First give every node the same --gossip-key-file/)
   assert.equal(problemsWith('key'), '')
+})
+
+test('a fleet that gossips without a key cannot come to require logins', async () => {
+  using temporary = new TempFolder('take-over')
+  const folder = new ClusterFolder(temporary.at('cluster'))
+  await createSecrets(folder)
+  const nodes = HOSTS.map((host) => node(host, '--gossip-address=0.0.0.0:8000'))
+  const plan = { ...propose(EMPTY, nodes, '').plan, isOpen: false }
+  await assert.rejects(generate(folder, plan, assert.fail), /the nodes need a key for gossip/)
+  assert.equal(folder.has('cluster.json'), false)
 })
 
 test("a host's own channel is a problem only on a replicated topic", () => {
