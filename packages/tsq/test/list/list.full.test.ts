@@ -55,10 +55,11 @@ test('jobs are listed, shown, promoted, retried and dropped', async (t) => {
   assert.equal(await run('dead return mail workers receipt-17'), '0: 1 message returned')
   await until('both have run', () => runs.length === 2)
   assert.deepEqual(runs, ['trial-bob', 'receipt-17'])
+  assert.equal(await run('dead drop mail workers a,b'), '0: 1 message dropped')
+  // No dead letter has that id now, so it is a list.
   assert.match(await run('dead drop mail workers a,b'), /no dead letter matches id a\n/)
   assert.match(await run('dead drop mail workers --publish-id'), /^2: .*--publish-id needs an id/)
-  for (const id of ['a,b', HEX_ID])
-    assert.equal(await run(`dead drop mail workers ${id} --publish-id`), '0: 1 message dropped')
+  assert.equal(await run(`dead drop mail workers ${HEX_ID} --publish-id`), '0: 1 message dropped')
 })
 
 test("a job's name, priority and limit on run time are shown, and survive a replacement of its data", async (t) => {
