@@ -42,7 +42,7 @@ async function describe(): Promise<void> {
     [reminders, 'r7'],
   ] as const) {
     const { state, data, added } = (await queue.find(id))!
-    const { status } = await queue.add(-1, { id, ...(queue === invoices && { key: 'ann' }) })
+    const { status } = await queue.add(data!, { id, ...(queue === invoices && { key: 'ann' }) })
     answers.push({
       id,
       state,

@@ -8,7 +8,7 @@ const REQUESTS = [
   ['POST', '/pub/batch?topic=t', '{"messages":[{"body":"München"}]}'],
   ['POST', '/message/replace?topic=t&publish_id=a', '{"body":"München"}'],
   ['PUT', '/schedule?name=s&topic=t', '{"every":"1h","body":"München"}'],
-  ['PUT', '/topic/settings?topic=t&channel=c', '{"filter":"json:/city in München"}'],
+  ['PUT', '/topic/settings?topic=t&channel=c&discard=true', '{"filter":"json:/city in München"}'],
   ['PUT', '/channel/declare?topic=t&channel=d', '{"defaults":{"filter":"json:/city in München"}}'],
   ['POST', '/receive?topic=t&channel=c&wait=0', '{"client_id":"München"}'],
   ['POST', '/calls', '{"calls":[{"op":"find","topic":"t","id":"München"}]}'],

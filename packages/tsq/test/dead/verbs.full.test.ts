@@ -157,6 +157,6 @@ test('a max_depth that would not limit dead letters gets a warning, whose advice
   assert.deepEqual(await run(nsqd, 'topic set', 'orders', 'max_depth=2'), [0, 'OK'])
   const [, output] = await run(nsqd, 'topic set', dead, 'max_depth=2')
   assert.match(output, /warning: .*set when_full=drop_oldest/)
-  assert.deepEqual(await run(nsqd, 'topic set', dead, 'when_full=drop_oldest'), [0, 'OK'])
+  assert.deepEqual(await run(nsqd, 'topic set', dead, 'when_full=drop_oldest', '--yes'), [0, 'OK'])
   assert.match((await run(nsqd, 'dead list', 'orders', 'billing'))[1], /^2 dead letters/)
 })
