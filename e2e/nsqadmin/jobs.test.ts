@@ -186,7 +186,7 @@ describe('jobs in a browser', () => {
     ])
     await until('all have run', async () => {
       const jobs = await Promise.all(['good', 'discarded', 'retried'].map((id) => other.find(id)))
-      return jobs.map((one) => one?.state).join() === 'finished,finished,delayed'
+      return jobs.map((one) => one?.state).join() === 'finished,finished_or_removed,delayed'
     })
     await view.open('/topics/sync/workers?view=jobs&state=delayed')
     await job('retried').getByText(`try later ${MARKUP}`).waitFor()

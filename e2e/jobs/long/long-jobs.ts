@@ -19,6 +19,8 @@ const WORKER_COUNT = 2
 const NAME = 'exports'
 const ROOT = path.resolve(import.meta.dirname, '../../../..')
 /** The limit for a wait, beyond the length of the jobs that it includes. */
+/** A log that has moved or restarted no longer knows that its earlier jobs have succeeded. */
+const ENDED = new Set<string | undefined>(['finished', 'finished_or_removed'])
 const SLACK_MS = 90_000
 
 export interface LongJobsOptions {
@@ -103,13 +105,13 @@ export class LongJobs implements AsyncDisposable {
     }
   }
 
-  /** Lets all jobs end, and waits until nsqd reports each as finished. */
+  /** Lets all jobs end, and waits until nsqd reports that each has ended. */
   async finish(): Promise<void> {
     this.#isFinishing = true
     for (const id of this.#ids) {
       const isFinished = async (): Promise<boolean> =>
         this.runs.some((run) => run.id === id && run.state === 'ended') &&
-        (await this.#queue.find(id))?.state === 'finished'
+        ENDED.has((await this.#queue.find(id))?.state)
       await this.#until(`job ${id} is finished`, isFinished)
     }
   }
