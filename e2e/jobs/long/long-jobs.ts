@@ -19,9 +19,9 @@ const WORKER_COUNT = 2
 const NAME = 'exports'
 const ROOT = path.resolve(import.meta.dirname, '../../../..')
 /** The limit for a wait, beyond the length of the jobs that it includes. */
+const SLACK_MS = 90_000
 /** A log that has moved or restarted no longer knows that its earlier jobs have succeeded. */
 const ENDED = new Set<string | undefined>(['finished', 'finished_or_removed'])
-const SLACK_MS = 90_000
 
 export interface LongJobsOptions {
   readonly connection: QueueOptions['connection']
