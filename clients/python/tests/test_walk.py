@@ -160,8 +160,9 @@ class Call:
             with FakeServer():
                 use(self._function()(*args, **options))
         except Exception as error:
-            # A worker and a wait say these once they have accepted their arguments.
+            # A worker, a wait and a publish say these once they have accepted their arguments.
             late = "FakeServer has no workers", "does not keep results", "no such job"
+            late += ("the key orders nothing",)
             return None if any(text in str(error) for text in late) else error, warnings
         finally:
             _runtime.log.removeHandler(handler)
