@@ -23,7 +23,9 @@ test('different changes with one id each apply once', async () => {
   for (const verb of ['pause', 'empty']) await ask(1, `/channel/${verb}?channel=c`)
   assert.deepEqual((await consume(cluster)).ids, [2])
 
-  for (const ttl of ['1h', '2h', '1h']) await ask(0, '/topic/settings?', { settings: { ttl } })
+  // These nodes serve no routes to each other, so they cannot count what a limit would discard.
+  for (const ttl of ['1h', '2h', '1h'])
+    await ask(0, '/topic/settings?discard=true', { settings: { ttl } })
   assert.equal(settingsOf(entry())['ttl'], '2h')
   await ask(0, '/channel/create?channel=other')
   await ask(0, '/channel/delete?channel=other')
