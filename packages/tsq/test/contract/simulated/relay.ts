@@ -65,8 +65,11 @@ function statementsOn(table: MemoryTable): Partial<OutboxTable> {
     remove: async (rows) => table.remove(({ seq }) => rows.some((row) => row.seq === seq)),
     removeEarlier: async (rows) =>
       table.remove(({ id, seq }) => rows.some((row) => row.id === id && +row.seq > +seq)),
-    setAside: async ([failure]) => {
-      if (failure !== undefined) throw new Error(`a row is invalid: ${failure.reason}`)
+    // A script may add other data under a taken id, but writes no row that is invalid in itself.
+    setAside: async (failures) => {
+      const invalid = failures.find(({ reason }) => !reason.startsWith('ID_TAKEN'))
+      if (invalid !== undefined) throw new Error(`a row is invalid: ${invalid.reason}`)
+      table.remove(({ seq }) => failures.some(({ row }) => row.seq === seq))
     },
   }
 }
