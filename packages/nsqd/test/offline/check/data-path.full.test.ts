@@ -253,7 +253,7 @@ describe('a check of a data path', () => {
     const bytes = fs.readFileSync(segment!)
     const header = emptyBatchHeader()
     readBatchHeader(bytes, 0, header)
-    bytes.write('"', bytes.indexOf('key'), 'latin1')
+    bytes.write('"', bytes.indexOf('ttl'), 'latin1')
     writeBatchHeader(bytes, 0, bytes.subarray(BATCH_HEADER_BYTES), header, 0)
     fs.writeFileSync(segment!, bytes)
     assert.match((await problemsOf(dataPath)).join(), /\.log message 1 has broken headers$/)
