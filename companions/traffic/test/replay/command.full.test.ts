@@ -125,7 +125,7 @@ test('a publish to one channel reaches only that channel, in order, also from a 
     'channel/create?channel=mail&',
   ])
     await fetch(`http://${httpAddress}/${route}topic=orders`, { method: 'POST' })
-  const headers = [{ n: '1' }, { name: 'é', '##key': 'k' }, { n: '3' }]
+  const headers = [{ n: '1' }, { name: 'é', '##key': 'k', '##ttl': '3600000' }, { n: '3' }]
   const lines = ['', 'billing', ''].map((channel, n) => {
     const messages = [{ body: 'x', headers: headers[n] }]
     return JSON.stringify({

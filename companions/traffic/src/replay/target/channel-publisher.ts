@@ -14,8 +14,15 @@ import type { ClientOptions } from './reach.ts'
 
 const TIMEOUT_MS = 10_000
 const MAX_SHOWN_CHARS = 200
-/** The message headers that `/pub` takes as query parameters. */
-const PARAMETER = /^##(key|id|ttl)$/
+/**
+ * The query parameters for the message headers that a proxy might drop. A copy keeps its key as a
+ * header, because a target without an order would refuse the parameter `key`.
+ */
+const PARAMETERS: ReadonlyMap<string, (value: string) => [name: string, value: string]> = new Map([
+  ['##id', (id) => ['id', id]],
+  ['##key', (key) => ['headers_json', JSON.stringify({ '##key': key })]],
+  ['##ttl', (ms) => ['ttl', `${ms}ms`]],
+])
 
 export class ChannelPublishError extends Error {
   override readonly name = 'ChannelPublishError'
@@ -75,8 +82,8 @@ export class ChannelPublisher {
     const fields: Record<string, string> = {}
     for (const [name, given] of Object.entries(headers ?? {})) {
       const value = typeof given === 'string' ? given : stringifyJson(given)
-      const [, parameter] = PARAMETER.exec(name) ?? []
-      if (parameter !== undefined) query.set(parameter, value)
+      const parameter = PARAMETERS.get(name)?.(value)
+      if (parameter !== undefined) query.set(...parameter)
       else fields[`x-nsqext-${name}`] = Buffer.from(value).toString('latin1')
     }
     const { authSecret } = this.#client

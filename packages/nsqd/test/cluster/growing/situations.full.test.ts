@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import type { TopicName } from '@tsq/protocol'
 
 import { hasReached } from '../simulation/growing/steps.ts'
-import { joinedWorld, QUEUE, World } from './world.ts'
+import { joinedWorld, KEY_HEADER, QUEUE, World } from './world.ts'
 
 for (const when of ['before', 'after']) {
   test(`a pause and an operator's value outlast a declaration on a new node ${when} the first joins`, async () => {
@@ -220,7 +220,7 @@ test('calls that arrive while the source is frozen wait, and act on the copy', a
   const replies = await cluster.timeline.wait(
     Promise.all([
       a.request('POST', '/message/cancel?topic=q&publish_id=1'),
-      c.request('POST', '/pub?topic=q&id=2&key=k', '{}'),
+      c.request('POST', `/pub?topic=q&id=2&headers_json=${KEY_HEADER}`, '{}'),
     ]),
   )
   assert.deepEqual(

@@ -7,7 +7,7 @@ import { SimulatedCluster } from '../simulation/cluster.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
 
 /** Unlike the parameter `key`, the header is also accepted by a queue without an order. */
-const KEY_HEADER = encodeURIComponent('{"##key":"k"}')
+export const KEY_HEADER = encodeURIComponent('{"##key":"k"}')
 export const QUEUE = 'topic=q&channel=c'
 
 /** The fields of all responses that these tests read. */
