@@ -63,6 +63,8 @@ export interface TestJob {
   /** What it returns: this value, or else a text of that many bytes. */
   readonly result?: unknown
   readonly resultBytes?: number
+  /** What it returns if it is stopped, as a handler does that merely leaves its loop. */
+  readonly partial?: string
   readonly error?: string
   readonly reject?: string
   readonly panic?: string
@@ -186,6 +188,7 @@ export class WorkerProcess implements Disposable {
  * - `watch` returns all that it has seen. With `cancels`, it calls `cancelRunning` after the first.
  * - `add` takes `children`, each with `data` and options. `children` takes an `id`, and returns jobs as from `find`.
  * - `schedule` takes an `id`, `cron` and `data`, and `unschedule` an `id`. `listSchedules` returns the ids.
+ * - As `data`, the text `NaN` stands for that number, which JSON cannot carry to the driver.
  * - `measure` makes a series of calls for bench/calls, which describes it.
  */
 export interface Calls {

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"math"
 	"os"
 	"os/signal"
 	"strings"
@@ -39,6 +40,7 @@ var config struct {
 
 type testJob struct {
 	To, Error, Reject, Panic string
+	Partial                  string
 	Crash, PostponeOnce      bool
 	Progress, Result         any
 	ResultBytes              int
@@ -98,8 +100,8 @@ func doJob(ctx context.Context, job *tsq.Job[testJob]) error {
 		select {}
 	}
 	if data.Ms > 0 && !workUnlessStopped(ctx, data) {
-		if context.Cause(ctx) == tsq.ErrCancelled {
-			return ctx.Err() // a nil error would complete the job
+		if context.Cause(ctx) == tsq.ErrCancelled && data.Partial == "" {
+			return ctx.Err()
 		}
 		return nil
 	}
@@ -168,6 +170,9 @@ func (c command) options() *tsq.AddOptions {
 func (c command) data() (data any) {
 	if c.Data != nil {
 		check(json.Unmarshal(c.Data, &data))
+	}
+	if data == "NaN" {
+		return math.NaN()
 	}
 	return data
 }
@@ -352,8 +357,8 @@ func serve(ctx context.Context, client *tsq.Client) {
 		reply := object{"value": value}
 		if e, ok := errors.AsType[*tsq.Error](err); ok {
 			reply = object{"code": e.Code, "isUnavailable": errors.Is(err, tsq.ErrUnavailable), "message": e.Error()}
-		} else {
-			check(err)
+		} else if err != nil {
+			reply = object{"message": err.Error()}
 		}
 		check(json.NewEncoder(os.Stdout).Encode(reply))
 	}

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import math
 import os
 import signal
 import ssl
@@ -16,15 +17,22 @@ from series import measure
 
 import tsq
 
+OPTION_NAMES = {
+    "reuseId": "reuse_id",
+    "skipIfTaken": "skip_if_taken",
+    "allowFailedChildren": "allow_failed_children",
+}
+
 
 def with_times(given: dict[str, Any]) -> dict[str, Any]:
     for field, option in ("delayMs", "delay"), ("maxRunTimeMs", "max_run_time"):
         if field in given:
             given[option] = timedelta(milliseconds=given.pop(field))
-    if "reuseId" in given:
-        given["reuse_id"] = given.pop("reuseId")
-    if "allowFailedChildren" in given:
-        given["allow_failed_children"] = given.pop("allowFailedChildren")
+    for field, option in OPTION_NAMES.items():
+        if field in given:
+            given[option] = given.pop(field)
+    if given.get("data") == "NaN":
+        given["data"] = math.nan
     if "children" in given:
         given["children"] = [tsq.NewJob(**with_times(one)) for one in given["children"]]
     if "atMs" in given:
@@ -111,7 +119,7 @@ def run_job(job: tsq.Job) -> object:
     for pause in steps(job):
         if job.lease_lost:
             say("lost", job.data["to"])
-            return None
+            return job.data.get("partial")
         try:
             time.sleep(pause)
         except BaseException:  # This is how a handler in a child process is stopped.
@@ -127,6 +135,8 @@ async def run_job_async(job: tsq.Job) -> object:
             await asyncio.sleep(pause)
     except asyncio.CancelledError:
         say("lost", job.data["to"])
+        if "partial" in job.data:
+            return job.data["partial"]
         raise
     return end(job)
 
@@ -270,4 +280,6 @@ else:
         except tsq.TsqError as error:
             is_unavailable = isinstance(error, tsq.UnavailableError)
             reply = {"code": error.code, "isUnavailable": is_unavailable, "message": str(error)}
+        except ValueError as error:
+            reply = {"message": str(error)}
         print(json.dumps(reply), flush=True)

@@ -1,6 +1,6 @@
 // Makes the calls of ../driver.ts with Node's `Queue`, in this process.
 
-import type { FoundJob, Queue } from 'tsq'
+import { type AddOptions, type FoundJob, JobResultError, type Queue } from 'tsq'
 
 import type { Calls, Fields } from '../driver.ts'
 
@@ -14,18 +14,43 @@ function describe(job: FoundJob): Fields {
   }
 }
 
-async function perform(queue: Queue, call: string, fields: Fields): Promise<unknown> {
-  const { id: givenId, delayMs, maxRunTimeMs, ...rest } = fields
-  const id = givenId as string
-  const { data, ...options } = {
-    data: undefined,
+/** A job's data and options, from the fields that a driver takes. */
+function jobOf({ data, delayMs, maxRunTimeMs, ...rest }: Fields): { data: unknown } & AddOptions {
+  return {
     ...rest,
+    data: data === 'NaN' ? Number.NaN : data,
     delay: delayMs as number | undefined,
     maxRunTime: maxRunTimeMs as number | undefined,
   }
+}
+
+async function waitFor(queue: Queue, id: string): Promise<Fields> {
+  try {
+    return { result: await queue.result(id) }
+  } catch (error) {
+    if (error instanceof JobResultError) return { reason: error.reason }
+    throw error
+  }
+}
+
+async function perform(queue: Queue, call: string, fields: Fields): Promise<unknown> {
+  const { id: givenId, ...rest } = fields
+  const id = givenId as string
+  const { data, ...options } = jobOf(rest)
   switch (call) {
     case 'add':
       return queue.add(data, { id, ...options })
+    case 'addBulk':
+      return queue.addBulk((fields['jobs'] as Fields[]).map(jobOf))
+    case 'schedule':
+      return queue.schedule(id, { cron: fields['cron'] as string, data })
+    case 'result':
+      return waitFor(queue, id)
+    case 'watch': {
+      const seen: unknown[] = []
+      for await (const job of queue.watch(id)) seen.push(job)
+      return seen
+    }
     case 'find': {
       const job = await queue.find(id)
       return job === undefined ? null : describe(job)

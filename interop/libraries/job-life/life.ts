@@ -22,7 +22,10 @@ import {
 
 /** Rows run with the default lease times, of which some need several. */
 export const VERY_PATIENT = { timeoutMs: 240_000, everyMs: 200 }
-const NODE_DRIVER = [process.execPath, fileURLToPath(new URL('node-driver.js', import.meta.url))]
+export const NODE_DRIVER = [
+  process.execPath,
+  fileURLToPath(new URL('node-driver.js', import.meta.url)),
+]
 
 export interface Case {
   /** The first cell of the rows in the manual that it checks. */

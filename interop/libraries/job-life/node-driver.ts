@@ -13,18 +13,19 @@ function say(event: string, { data, id, attempts }: Job<TestJob>): void {
   console.log(event, 'node', data.to, JSON.stringify({ id, attempts, atMs: Date.now() }))
 }
 
-async function run(job: Job<TestJob>): Promise<void> {
+async function run(job: Job<TestJob>): Promise<string | undefined> {
   const { blockMs = 0, ms, crash, error, postponeMs } = job.data
   say('begin', job)
   await sleep(blockMs)
   if (crash === true) process.kill(process.pid, 'SIGKILL')
   if (ms !== undefined && !(await sleep(ms, true, { signal: job.signal }).catch(() => false))) {
     say('lost', job)
-    return
+    return job.data.partial
   }
   say('end', job)
   if (error !== undefined) throw new Error(error)
   if (postponeMs !== undefined) job.postpone(postponeMs)
+  return undefined
 }
 
 const { topic, urls, tcpAddress, names, concurrency, shutdownMs } = config
