@@ -1,10 +1,9 @@
 // The rules by which no id swallows other work and no known failure counts as a success, against each call and language.
 
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 
-import { until } from '@tsq/testing'
-
-import { type Fields, PATIENT } from '../driver.ts'
+import type { Fields } from '../driver.ts'
 import { type Cell, type WayIn, WAYS_IN } from './cell.ts'
 
 /** The languages that have a call. */
@@ -251,9 +250,9 @@ export const RULES: readonly Rule[] = [
     async play(cell) {
       await cell.declare({ ttl: '10ms' })
       await cell.library.call('add', { id: 'late', data: JULY })
-      const hasExpired = async (): Promise<boolean> =>
-        (await cell.queue.find('late'))?.state !== 'waiting'
-      await until('the job has expired', hasExpired, PATIENT)
+      // nsqd notices that a job has expired when a consumer asks for it.
+      await sleep(20)
+      assert.deepEqual(await cell.receive('workers', '100ms'), [])
       assert.equal(await answerOf(cell, 'late'), GONE[cell.call] ?? 'finished_or_removed')
     },
   },

@@ -61,6 +61,7 @@ void test('the public names are exported', async () => {
     'ConnectionError',
     'Consumer',
     'HandshakeError',
+    'IdTakenError',
     'LookupError',
     'MessageTimeoutError',
     'NotSupportedError',

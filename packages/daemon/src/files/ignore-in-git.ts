@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from '
 import path from 'node:path'
 
 const FILE = '.gitignore'
-const CONTENT = '# Written by tsq, which keeps its data here.\n*\n'
+const CONTENT = Buffer.from('# Written by tsq, which keeps its data here.\n*\n')
 
 /**
  * Writes a `.gitignore` that ignores the whole folder, unless the folder is also the user's. It is the user's if it is
@@ -18,9 +18,9 @@ export function ignoreInGit(folder: string, ownEntries?: RegExp): boolean {
   try {
     const names = readdirSync(folder)
     if (names.includes(FILE)) {
-      const content = readFileSync(file, 'utf8')
+      const content = readFileSync(file)
       // The file is not synced, so a power cut can leave it empty.
-      if (content !== '') return content === CONTENT
+      if (content.length > 0) return content.equals(CONTENT)
     }
     const isOwn = (name: string): boolean => name === FILE || (ownEntries?.test(name) ?? true)
     if (!names.every(isOwn) || realpathSync(folder) === process.cwd()) return false
