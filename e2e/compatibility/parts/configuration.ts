@@ -30,9 +30,10 @@ export async function writeConfiguration(release: string, folder: string): Promi
   writeFileSync(path.join(folder, 'users.toml'), user.join('\n'))
 }
 
+const configFlag = (folder: string): string => `--config=${path.join(folder, 'embedded.cfg')}`
+
 async function checkEmbedded(folder: string): Promise<void> {
-  const config = `--config=${path.join(folder, 'embedded.cfg')}`
-  await using nsqd = await startNsqd(THIS_CHECKOUT, folder, [config])
+  await using nsqd = await startNsqd(THIS_CHECKOUT, folder, [configFlag(folder)])
   await post(nsqd, '/pub?topic=orders', 'x'.repeat(MAX_MSG_SIZE))
   assert.equal((await nsqd.post('/pub?topic=orders', 'x'.repeat(MAX_MSG_SIZE + 1))).status, 413)
   assert.equal((await channelStats(nsqd, 'orders', 'send'))?.depth, 1)
@@ -47,7 +48,11 @@ async function checkEmbedded(folder: string): Promise<void> {
 
 async function checkPassword(folder: string): Promise<void> {
   const users = `--auth-users-file=${path.join(folder, 'users.toml')}`
-  await using nsqd = await startNsqd(THIS_CHECKOUT, folder, [users, '--http-auth'])
+  await using nsqd = await startNsqd(THIS_CHECKOUT, folder, [
+    configFlag(folder),
+    users,
+    '--http-auth',
+  ])
   for (const [password, status] of Object.entries({ [PASSWORD]: 200, wrong: 401 })) {
     const authorization = `Basic ${Buffer.from(`billing:${password}`).toString('base64')}`
     const response = await fetch(`http://${nsqd.httpAddress}/stats`, { headers: { authorization } })

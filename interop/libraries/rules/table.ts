@@ -88,8 +88,8 @@ const FOUND: Readonly<Record<string, readonly ['/finish' | '/reject' | undefined
   watch: ['/finish', 'finished'],
 }
 
-/** What each call says of a job that is gone without a record. */
-const GONE: Readonly<Record<string, unknown>> = { cancel: false, result: 'no_result' }
+/** The calls that do not answer `finished_or_removed` for an expired job. Only `result` needs records. */
+const GONE: Readonly<Record<string, unknown>> = { cancel: false, result: 'expired' }
 
 export const RULES: readonly Rule[] = [
   {
@@ -248,7 +248,8 @@ export const RULES: readonly Rule[] = [
     rule: 'a job that never ran is not finished',
     calls: BY_ID,
     async play(cell) {
-      await cell.declare({ ttl: '10ms' })
+      const results = cell.call === 'result' && { keep_finished: '1h', keep_results: true }
+      await cell.declare({ ttl: '10ms', ...results })
       await cell.library.call('add', { id: 'late', data: JULY })
       // nsqd notices that a job has expired when a consumer asks for it.
       await sleep(20)
