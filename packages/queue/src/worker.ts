@@ -111,6 +111,8 @@ export class Worker<Data> implements QueueWorker {
         sendStacks: true,
       }))
       connector.watch(consumer)
+      // The declaration has created the channel, and discovery may not list it yet.
+      consumer.waitsForTopic = true
       consumer.waitsForRunLimits = this.#keepsJobs
       consumer.on('handlerError', (error, message) => this.#onFailed(error, message))
       consumer.observer = {

@@ -100,6 +100,12 @@ export class Consumer<Data = unknown>
    * @internal
    */
   waitsForRunLimits = false
+  /**
+   * Whether it waits until discovery lists its topic, as NSQ's clients do, instead of creating its channel.
+   *
+   * @internal
+   */
+  waitsForTopic = false
   readonly #options: ConsumerSettings
   readonly #hasSchema: boolean
   readonly #admission: Admission
@@ -176,6 +182,7 @@ export class Consumer<Data = unknown>
       options: this.#options,
       hasDefaultDelay: given.requeueDelayMs === undefined,
       reporter: this.#reporter,
+      waitsForTopic: () => this.waitsForTopic,
       onSubscribed: (msgTimeoutMs) => this.#deliveries.watch(msgTimeoutMs),
       onMessage: (message) => {
         this.#deliveries.add(message)

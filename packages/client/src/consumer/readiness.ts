@@ -179,6 +179,17 @@ export function lookUpAllNodes(
   return lookUpNodes(nodesRouteOf(lookupd), request, topic)
 }
 
+/** The nodes that have the topic. If none has it, all nodes, so that subscribing creates the channel everywhere. */
+export async function lookUpFirstNodes(
+  lookupd: LookupTarget,
+  topic: string,
+  request: LookupRequest,
+): Promise<string[]> {
+  const { nodes } = await lookUpListing(lookupd, topic, request).catch(emptyIfUnknown)
+  // Another implementation of nsqlookupd may lack `/nodes`. The consumer then waits for the topic.
+  return nodes.length > 0 ? nodes : lookUpAllNodes(lookupd, topic, request).catch(() => [])
+}
+
 function emptyIfUnknown(error: unknown): Listing {
   if (error instanceof UnknownTopicError) return { nodes: [], channels: [] }
   throw error

@@ -9,7 +9,7 @@ import { Connection } from '../connection/connection.ts'
 import { disconnectChannel } from '../diagnostics.ts'
 import { ClosedError, type NsqError, ServerError } from '../errors.ts'
 import { loginOf } from '../lookup/login.ts'
-import { type LookupRequest, lookUpTopic } from '../lookup/lookup.ts'
+import { type LookupRequest, type LookupTarget, lookUpTopic } from '../lookup/lookup.ts'
 import { LookupPoller } from '../lookup/lookup-poller.ts'
 import type { Reporter } from '../reporter.ts'
 import { type Clock, systemClock } from './clock.ts'
@@ -18,7 +18,7 @@ import type { ConsumerSettings } from './consumer-options.ts'
 import { Holder } from './leases/holder.ts'
 import type { Message } from './message.ts'
 import { Nodes } from './nodes.ts'
-import { lookUpAllNodes, Readiness } from './readiness.ts'
+import { lookUpAllNodes, lookUpFirstNodes, Readiness } from './readiness.ts'
 import { ReadyControl } from './ready-control.ts'
 import { Subscription, type SubscriptionEvents } from './subscription.ts'
 
@@ -34,6 +34,8 @@ export interface SubscriptionsSettings {
   /** Whether the user has set no requeue delay, so that the channel's `retry` setting applies. */
   readonly hasDefaultDelay: boolean
   readonly reporter: Reporter<ConsumerEvents>
+  /** See `Consumer.waitsForTopic`. */
+  waitsForTopic(): boolean
   onSubscribed(msgTimeoutMs: number): void
   onMessage(message: Message): void
   onSettled(message: Message, isFinished: boolean): void
@@ -245,17 +247,13 @@ export class Subscriptions {
   }
 
   #makePoller(): LookupPoller {
-    const { topic, lookupds, options } = this.#settings
+    const { lookupds, options } = this.#settings
     const request = lookupRequestOf(options)
     return new LookupPoller(lookupds, {
       intervalMs: options.lookupdPollIntervalMs,
       jitter: options.lookupdPollJitter,
       filter: options.discoveryFilter,
-      lookUp: (lookupd, signal) =>
-        (this.#isBroadcast ? lookUpAllNodes : lookUpTopic)(lookupd, topic, {
-          ...request,
-          signal,
-        }),
+      lookUp: (lookupd, signal) => this.#lookUp(lookupd, { ...request, signal }),
       onNodes: (addresses) => {
         this.nodes.setListed(addresses)
         if (addresses.length > 0 || this.#open.size > 0) return
@@ -266,14 +264,24 @@ export class Subscriptions {
     })
   }
 
-  /** The first channel of a new topic takes its messages, so those that come later miss them. */
+  /** The first channel of a new topic takes its messages, so a consumer must not wait for the topic to appear. */
+  #lookUp(lookupd: LookupTarget, request: LookupRequest): Promise<string[]> {
+    const { topic, channel } = this.#settings
+    if (this.#isBroadcast) return lookUpAllNodes(lookupd, topic, request)
+    // After its first subscription, a topic that no node has was deleted, or its nodes are down.
+    const createsChannel =
+      this.#positioned.size === 0 && !isEphemeralName(channel) && !this.#settings.waitsForTopic()
+    return (createsChannel ? lookUpFirstNodes : lookUpTopic)(lookupd, topic, request)
+  }
+
   #warnIfNeverSubscribed(): void {
     const { topic, channel } = this.#settings
     if (this.#positioned.size > 0 || this.#waiting.size > 0 || isEphemeralName(channel)) return
     if (performance.now() - (this.#startedAtMs ?? Infinity) < UNSUBSCRIBED_WARNING_MS) return
-    this.#reporter.warnOnce(
-      `${topic}/${channel} is not subscribed, because no nsqd is known to have the topic, and may miss its first messages; create the channel with consumer.ready() or "tsq channel create ${topic} ${channel}"`,
-    )
+    const reason = this.#settings.waitsForTopic()
+      ? `no nsqd is known to have the topic, and may miss its first messages; create the channel with "tsq channel create ${topic} ${channel}"`
+      : 'no nsqd is known'
+    this.#reporter.warnOnce(`${topic}/${channel} is not subscribed, because ${reason}`)
   }
 
   #makeEvents(): SubscriptionEvents {

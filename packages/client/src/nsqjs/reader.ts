@@ -84,6 +84,7 @@ export class Reader extends EventEmitter<ReaderEvents> {
       lookupd,
       onGiveUp: (delivery) => this.emit('discard', new Message(delivery, requeueDelayMs)),
     })
+    consumer.waitsForTopic = true
     this.#consumer = consumer
     consumer.on('connect', (key) => this.#onConnect(key))
     consumer.on('disconnect', (key) => this.#onDisconnect(key))

@@ -44,7 +44,7 @@ export function makeConsumer(
   if (since !== undefined)
     logLine(`${topic}: --since=${since.text} is ${formatTime(since.at.getTime())}`)
   try {
-    return new Consumer({
+    const consumer = new Consumer({
       maxFrameBytes: ANY_SIZE_BYTES,
       closeTimeoutMs: CLOSE_TIMEOUT_MS,
       ...defaults,
@@ -60,6 +60,8 @@ export function makeConsumer(
       logger: libraryLogger(`${topic}/${channel}`),
       ...overrides,
     })
+    consumer.waitsForTopic = true
+    return consumer
   } catch (error) {
     if (error instanceof ArgumentError && error.code === 'ERR_ADDRESS') {
       source.lookupdHttpAddresses.forEach(checkPort)

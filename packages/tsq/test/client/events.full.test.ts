@@ -86,9 +86,32 @@ test('ready() names what is missing, and ends with its signal or the consumer', 
   await Promise.all([assert.rejects(consumer.ready(), { name: 'ClosedError' }), consumer.close()])
 })
 
-test('a consumer that finds no nsqd for a while warns that it is not subscribed', async (t) => {
+test('without ready(), consumers create their durable channels, but no deleted topic', async (t) => {
+  const world = await PlainWorld.start(t)
+  const lookupd = world.lookupds[0]!.httpAddress
+  const ephemeral = service(t, 'e#ephemeral', { lookupd, topic: 'other' })
+  const services = ['a', 'b'].map((channel) => service(t, channel, { lookupd }))
+  for (const { run } of [ephemeral, ...services]) run()
+  await until('both are subscribed', () =>
+    services.every(({ consumer }) => consumer.stats.connections === 2),
+  )
+  for (const node of world.nodes) await world.http(node, 'POST', '/pub?topic=shop', 'x')
+  await until('all have both', () => services.every(({ got }) => got.length === 2))
+  assert.doesNotMatch(await world.must('topic list'), /other/)
+
+  await world.must('topic delete shop --yes')
+  await until('both are disconnected', () =>
+    services.every(({ consumer }) => consumer.stats.connections === 0),
+  )
+  for (const { consumer } of services) await consumer.queryLookupd()
+  await world.settle()
+  assert.doesNotMatch(await world.must('topic list'), /shop/)
+})
+
+test("a consumer that waits for its topic, as NSQ's do, warns that it is not subscribed", async (t) => {
   const world = await PlainWorld.start(t)
   const { consumer, warnings, run } = service(t, 'a', { lookupd: world.lookupds[0]!.httpAddress })
+  consumer.waitsForTopic = true
   run()
   const now = performance.now.bind(performance)
   t.mock.method(performance, 'now', () => now() + 5_000)
