@@ -227,20 +227,26 @@ test('idle poolers behind a load balancer do not pass for session mode', { skip 
   for (const pooler of [first, second]) assert.deepEqual(await pooler.query(LEFT_BEHIND), [])
 })
 
-test('in statement mode, the commands work and a relay warns', { skip }, async () => {
+test('in statement mode, the commands work, and a relay must be told', { skip }, async () => {
   await using pooler = await TestPooler.start(postgres!, 1, 'statement')
   assert.match((await command(pooler.url, 'plain', 'create')).out, /^created/)
   assert.match((await command(pooler.url, 'plain', 'create')).out, /exists already/)
-  await using one = await localRelay(pooler.url, 'plain')
   await using app = await connect(postgres!.url)
   await app.query(`INSERT INTO plain (topic, body, deliver_at)
     VALUES ('t', 'a', NULL), ('t', 'never', 'infinity')`)
+  {
+    await using untold = await localRelay(pooler.url, 'plain')
+    await until('it says why', () => /add pool_mode=statement/.test(untold.log.join('\n')))
+    assert.deepEqual([untold.relay.isActive, await untold.stored()], [false, 0])
+    assert.equal(untold.relay.problem, 'PostgreSQL is failing')
+  }
+  await using one = await localRelay(`${pooler.url}?pool_mode=statement`, 'plain')
   await emptied(app, 'plain')
   await app.query('UPDATE plain_failed SET deliver_at = NULL')
   assert.match((await command(pooler.url, 'plain', 'retry')).out, /^1 row moved/)
   await emptied(app, 'plain')
   assert.deepEqual([await one.stored(), one.relay.problem], [2, undefined])
-  assert.match(one.log.join('\n'), /statement mode cannot hold the lock/)
+  assert.doesNotMatch(one.log.join('\n'), /statement/)
   assert.deepEqual(await pooler.query(LEFT_BEHIND), [])
 
   await app.query("SELECT pg_advisory_lock(hashtext('tsq_outbox'), 'plain'::regclass::oid::int)")

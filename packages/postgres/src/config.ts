@@ -33,6 +33,8 @@ export interface PostgresConfig {
   readonly requiredAuth: string | undefined
   /** Whether server connections are shared with other clients; undefined if the URL does not say. */
   readonly isPooled: boolean | undefined
+  /** Whether the URL says that the pooler allows no transactions. */
+  readonly isStatementMode: boolean
   readonly warnings: readonly string[]
 }
 
@@ -79,7 +81,8 @@ export function parsePostgresUrl(url: string, env = process.env): PostgresConfig
     tls: tls.options,
     needsChannelBinding: binding === 'require',
     requiredAuth: values.get('require_auth'),
-    isPooled: poolMode === undefined ? undefined : poolMode === 'transaction',
+    isPooled: poolMode === undefined ? undefined : poolMode !== 'session',
+    isStatementMode: values.get('pool_mode') === 'statement',
     warnings: [...parts.warnings, ...parameters.warnings, ...tls.warnings],
   }
 }

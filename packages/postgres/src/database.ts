@@ -47,6 +47,11 @@ export class PostgresDatabase {
     }
   }
 
+  /** Whether the URL has `pool_mode=statement`. */
+  get isStatementMode(): boolean {
+    return this.#context.config.isStatementMode
+  }
+
   pool(options: PoolOptions): PostgresPool {
     return new PostgresPool(this.#context, options)
   }

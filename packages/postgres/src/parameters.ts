@@ -118,7 +118,7 @@ const PARAMETERS = new Map<string, Parameter>(
     idle_in_transaction_session_timeout: TIMEOUTS,
     schema: { honours: /^public$/, advice: 'set the search_path of the role' },
     pgbouncer: { honours: /^(?:true|false)$/ },
-    pool_mode: { honours: /^(?:session|transaction)$/ },
+    pool_mode: { honours: /^(?:session|transaction|statement)$/ },
   }),
 )
 

@@ -2,7 +2,8 @@
 //
 // The lock belongs to the session, if the connection has one of its own. Otherwise it belongs to a transaction, which
 // the relay commits and begins again after each batch. Both kinds have the same key, so they exclude each other. A
-// pooler in statement mode allows neither, so there a relay is active whenever no other holds the lock.
+// pooler in statement mode allows neither, so there a relay stays inactive unless its URL states that mode. It is then
+// active whenever no other holds the lock.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -52,6 +53,7 @@ export class OutboxSession implements AsyncDisposable {
   readonly #options: SessionOptions
   readonly #pool: PostgresPool
   readonly #oid: string
+  readonly #mayRunUnguarded: boolean
   /** The oid of the table for which this relay is active. It is part of the lock's key. */
   #locked: number | undefined
   /** Whether it is active without the lock. */
@@ -74,6 +76,7 @@ export class OutboxSession implements AsyncDisposable {
 
   private constructor(database: PostgresDatabase, options: SessionOptions) {
     this.#options = options
+    this.#mayRunUnguarded = database.isStatementMode
     this.#oid = `'${quoted(options.table)}'::regclass::oid`
     this.#pool = database.pool({
       size: 1,
@@ -191,11 +194,12 @@ export class OutboxSession implements AsyncDisposable {
   }
 
   async #continueUnguarded(): Promise<void> {
+    if (!this.#mayRunUnguarded)
+      throw new Error(
+        'a pooler in statement mode cannot hold the lock that keeps several relays from publishing the same rows, so this relay publishes none. Use transaction or session mode, or add pool_mode=statement to the URL if only one relay ever runs',
+      )
     await expectWritable(this.#pool)
     const [row] = await this.#pool.query<{ oid: number }>({ text: `SELECT ${this.#oid} AS oid` })
-    this.#options.warn(
-      'a pooler in statement mode cannot hold the lock, so several relays would each publish every row; run only one, or use transaction or session mode',
-    )
     this.#setLocked(row!.oid)
     this.#isUnguarded = true
   }
