@@ -122,7 +122,7 @@ export interface InMemoryBroker extends EmbeddedBroker {
  * const producer = new Producer({ nsqd: broker })
  * ```
  *
- * @throws when the folder can't be used, or another process has it locked; the message says why.
+ * @throws when the folder can't be used, another process has it locked, or an option needs a real nsqd; the message says why.
  */
 export function openBroker(options: InMemoryOptions): Promise<InMemoryBroker>
 export function openBroker(options: DurableOptions): Promise<EmbeddedBroker>

@@ -106,6 +106,16 @@ describe('an embedded broker', () => {
     await assert.rejects(open({ dataPath: 'x', msgTimeout: 5 }), /did you mean msgTimeoutMs/)
   })
 
+  it('refuses options that need a real nsqd, and creates nothing', async () => {
+    using folder = new TempFolder('embedded')
+    const dataPath = path.join(folder.path, 'queue')
+    const open = openBroker as (options?: unknown) => Promise<unknown>
+    for (const kind of [{ dataPath }, { inMemory: true }])
+      await assert.rejects(open({ ...kind, tcpAddress: '127.0.0.1:0' }), /not support tcpAddress/)
+    assert.equal(existsSync(dataPath), false)
+    await (await openBroker({ inMemory: true, tcpAddress: undefined } as never)).close()
+  })
+
   it('does not keep the process alive after close, even if a client has stopped reading', async () => {
     const before = timers()
     const broker = await openBroker({ inMemory: true })

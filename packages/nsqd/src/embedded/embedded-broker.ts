@@ -34,7 +34,7 @@ import { StreamTransport } from '../tcp/stream-transport.ts'
 import { openLoopback } from './loopback.ts'
 import { MovableClock } from './movable-clock.ts'
 import type { WorkSource } from './pending-work.ts'
-import { saveOptions, warnOfServerOptions } from './saved-options.ts'
+import { refuseServerOptions, saveOptions } from './saved-options.ts'
 
 /** The data path of an in-memory broker, in its simulated file system. */
 const MEMORY_PATH = '/memory'
@@ -254,7 +254,7 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
   const { dataPath = '' } = given
   if (dataPath === '') throw new StartupError('a broker needs a dataPath, or inMemory: true')
   const options = withDefaults(nsqdOptions, given, nsqdRules)
-  warnOfServerOptions(given)
+  refuseServerOptions(given)
   const logger = problemLogger()
   const configured = await readConfigured(options, logger)
   makeFolder(dataPath)
@@ -280,7 +280,7 @@ export async function openInMemory(given: Partial<NsqdOptions>): Promise<InMemor
   // Files in memory have nothing to sync.
   const ackAfter = given.ackAfter ?? 'write'
   const options = withDefaults(nsqdOptions, { ...given, ackAfter }, nsqdRules)
-  warnOfServerOptions(given)
+  refuseServerOptions(given)
   const logger = problemLogger()
   return new InMemoryBroker(options, logger, await readConfigured(options, logger)).start()
 }

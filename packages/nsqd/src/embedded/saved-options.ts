@@ -5,7 +5,14 @@
 import { existsSync } from 'node:fs'
 import path from 'node:path'
 
-import { type ConfigTable, exists, type Logger, type Option, resolveOptions } from '@tsq/daemon'
+import {
+  type ConfigTable,
+  exists,
+  type Logger,
+  type Option,
+  resolveOptions,
+  StartupError,
+} from '@tsq/daemon'
 
 import { effectiveLimits } from '../options/time-limits.ts'
 import { type NsqdOptions, nsqdOptions } from '../options/options.ts'
@@ -52,15 +59,20 @@ const NAMES = [
 ] as const
 type Name = (typeof NAMES)[number]
 
-/** Ports, logins and replication need a real nsqd. Their options pass validation, so they must not pass silently. */
-export function warnOfServerOptions(given: Partial<NsqdOptions>): void {
+/**
+ * Ports, logins and replication need a real nsqd. Their options pass validation, but would have no effect.
+ *
+ * @throws {StartupError}
+ */
+export function refuseServerOptions(given: Partial<NsqdOptions>): void {
   const supported = new Set<string>([...NAMES, 'dataPath', 'topics', 'schedules'])
-  for (const [name, value] of Object.entries(given)) {
-    if (supported.has(name) || !isSet(value)) continue
-    process.emitWarning(`openBroker() does not support nsqd's option ${name}`, {
-      type: 'TsqWarning',
-    })
-  }
+  const names = Object.entries(given)
+    .filter(([name, value]) => !supported.has(name) && isSet(value))
+    .map(([name]) => name)
+  if (names.length === 0) return
+  throw new StartupError(
+    `openBroker() does not support ${names.join(', ')}; omit what it does not support, or run nsqd`,
+  )
 }
 
 /** A full disk must not keep the broker from opening, so a failure is only logged. */

@@ -5,12 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { until } from '@tsq/testing'
 
-import {
-  type ConsumerOptions,
-  type Logger,
-  type MessageHandler,
-  openBroker,
-} from '../../src/index.ts'
+import { type ConsumerOptions, type Logger, type MessageHandler } from '../../src/index.ts'
 import { openFixture } from './fixture.ts'
 
 function loggerInto(warnings: string[]): Logger {
@@ -60,11 +55,4 @@ test('advance stops waiting for a handler that is blocked', async () => {
   fixture.consumer({ autoTouch: true, clockWaitMs: 5, closeTimeoutMs: 0 }).run(hang)
   const [[warning]] = await Promise.all([once(process, 'warning'), fixture.broker.advance(0)])
   assert.match(String(warning), /stopped waiting for the handlers of orders\/billing/)
-})
-
-test('openBroker names an option that needs a real nsqd', async () => {
-  const warned = once(process, 'warning')
-  const options = { inMemory: true, tcpAddress: '127.0.0.1:0' } as const
-  await (await openBroker(options)).close()
-  assert.match(String(await warned), /does not support nsqd's option tcpAddress/)
 })
