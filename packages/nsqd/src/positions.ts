@@ -4,30 +4,25 @@ import {
   doAll,
   parsePosition,
   type Position,
+  POSITION_SYNTAX,
   resolvePosition,
   resolvePublishId,
   type Topic,
 } from '@tsq/broker'
-import type { Logger } from '@tsq/daemon'
-import { type ChannelName, isEphemeralName, zoneWarning } from '@tsq/protocol'
+import { type ChannelName, isEphemeralName } from '@tsq/protocol'
+import { lacksZone } from '@tsq/protocol/values'
 
 const PUBLISH_ID = 'id:'
 /** No message has this id. */
 const NO_MESSAGE_ID = ''
 
-export type GivenPosition =
-  | Position
-  | { readonly kind: 'publish_id'; readonly id: string }
-  | { readonly kind: 'local_time'; readonly ms: number; readonly warning: string }
+export const GIVEN_POSITION_SYNTAX = `${POSITION_SYNTAX}. A time needs its zone`
 
-/** Returns undefined for an invalid position. Times without a zone are local. */
+export type GivenPosition = Position | { readonly kind: 'publish_id'; readonly id: string }
+
+/** Returns undefined for an invalid position, and for a time without a zone: the sender's may differ from nsqd's. */
 export function parseGivenPosition(text: string, nowMs: number): GivenPosition | undefined {
-  if (!text.startsWith(PUBLISH_ID)) {
-    const position = parsePosition(text, nowMs)
-    if (position?.kind !== 'time') return position
-    const warning = zoneWarning(text)
-    return warning === undefined ? position : { kind: 'local_time', ms: position.ms, warning }
-  }
+  if (!text.startsWith(PUBLISH_ID)) return lacksZone(text) ? undefined : parsePosition(text, nowMs)
   const id = text.slice(PUBLISH_ID.length)
   return id === '' ? undefined : { kind: 'publish_id', id }
 }
@@ -39,28 +34,22 @@ export function parseGivenPosition(text: string, nowMs: number): GivenPosition |
  * @throws if a read fails.
  */
 export function positionInTopic(topic: Topic, given: GivenPosition): Position {
-  if (given.kind === 'local_time') return { kind: 'time', ms: given.ms }
   if (given.kind !== 'publish_id') return given
   return { kind: 'message', id: resolvePublishId(topic, given.id)[0] ?? NO_MESSAGE_ID }
 }
 
 /**
- * Where a consumer's channel begins if it is new. Only then does a doubtful time matter, and is logged.
+ * Where a consumer's channel begins if it is new.
  * Returns a promise while other nodes search for the message. The caller then tries again.
  */
 export function startOfChannel(
   topic: Topic,
   channel: ChannelName,
   given: GivenPosition,
-  logger: Pick<Logger, 'warn'>,
 ): Position | Promise<void> {
   const isNew = !topic.channels.has(channel)
   if (isNew && topic.router && (given.kind === 'message' || given.kind === 'publish_id'))
     return topic.router.locate(given)
-  if (given.kind === 'local_time' && isNew)
-    logger.warn(`TOPIC(${topic.name}): "from" of channel ${channel}: ${given.warning}`, {
-      about: 'input',
-    })
   return positionInTopic(topic, given)
 }
 

@@ -25,7 +25,7 @@ const CHANNEL = 'channel:'
 
 /** The syntax of `from=` and `to=`, for error messages. */
 export const POSITION_SYNTAX =
-  'beginning, end, a duration ago such as 2h, a time such as 2026-01-31T07:00, a message id, id:publish-id or channel:name'
+  'beginning, end, a duration ago such as 2h, a time such as 2026-01-31T07:00Z, a message id, id:publish-id or channel:name'
 
 export type Position =
   | { readonly kind: 'beginning' }

@@ -30,7 +30,6 @@ import { inputOf, strict } from './spec/strict.ts'
 import { statusRoutes } from './status-routes.ts'
 import { strandedRoutes } from './stranded-routes.ts'
 import { checkStandalone } from './middleware/if-standalone.ts'
-import { warnOfLocalTimes } from './middleware/local-times.ts'
 import { oncePerRequestId } from './middleware/repeats.ts'
 import { withTombstones } from './middleware/tombstones.ts'
 import { growRoute } from './admin/grow-route.ts'
@@ -63,7 +62,6 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...configRoutes(nsqd),
   ]
     .map((route) => checkStandalone(route, nsqd))
-    .map((route) => warnOfLocalTimes(route, nsqd.logger))
     .map((route) => strict(ignored.watch(checkGivenValues(route), inputOf(route))))
   // These refuse all input that they do not read.
   const ofJobs = [callsRoute(nsqd, calls), watchRoute(nsqd, calls)]

@@ -17,7 +17,7 @@ import {
 } from '@tsq/broker'
 import { bodyText, HttpError, nearest } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
-import { typographyHint } from '@tsq/protocol/values'
+import { lacksZone, typographyHint } from '@tsq/protocol/values'
 
 import type { AdminHost } from './params.ts'
 
@@ -38,6 +38,7 @@ export function checkChange(
 ): Values {
   try {
     const values = checkSettings(given, of, limits)
+    checkZone(given)
     checkProtectable(values, topic, channel)
     checkStorable(values, topic)
     checkFilterable(values, topic, channel)
@@ -45,6 +46,15 @@ export function checkChange(
   } catch (error) {
     if (!(error instanceof SettingsError)) throw error
     throw new HttpError(400, `INVALID_SETTING ${error.explain(nearest).join('; ')}`)
+  }
+}
+
+/** The sender's zone may differ from nsqd's. */
+function checkZone(given: Readonly<Record<string, unknown>>): void {
+  for (const time of [given['hold_until'], given['hold-until']]) {
+    if (typeof time !== 'string' || !lacksZone(time)) continue
+    const problem = `hold_until=${JSON.stringify(time)}: add a zone, as in 2026-01-31T07:00:00Z`
+    throw new SettingsError([problem], [])
   }
 }
 

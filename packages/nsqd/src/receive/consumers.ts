@@ -94,8 +94,7 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
       // A channel with a position is created below, and declared by `declareLate`.
       if (isUndeclared && request.from === undefined && !topic.refusalOfChannel(channel))
         return this.#declare(topicName, channel)
-      const from =
-        request.from && startOfChannel(topic, channel, request.from, this.host.broker.logger)
+      const from = request.from && startOfChannel(topic, channel, request.from)
       if (from instanceof Promise) return from.catch(refuseStart)
       const creating = topic.router?.ensureChannel(channel, from)
       if (creating !== undefined) return creating.catch(refuse)

@@ -498,7 +498,7 @@ export class Session
     // Announce an unlisted topic, so that other consumers find it too. Otherwise only this channel
     // would get the topic's first messages.
     if (!isWatching && !isEphemeralName(channelName)) topic.list()
-    const from = given && startOfChannel(topic, channelName, given, this.#host.logger)
+    const from = given && startOfChannel(topic, channelName, given)
     if (from instanceof Promise) {
       this.#retryAfter(from, 'E_SUB_FAILED', 'SUB')
       return undefined

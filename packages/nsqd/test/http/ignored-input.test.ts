@@ -81,13 +81,3 @@ test('at most 100 such warnings are logged', async (t) => {
   assert.equal(warnings.length, 100)
   assert.match(warnings.at(-1)!, /no more of these are logged/)
 })
-
-test('a position without a zone is logged', async (t) => {
-  const warnings = await warningsFor(t, [
-    'POST /topic/create?topic=t',
-    'POST /channel/create?topic=t&channel=c&from=2026-01-31T07:00Z',
-    'POST /channel/seek?topic=t&channel=c&to=2026-01-31T07:00',
-  ])
-  assert.equal(warnings.length, 1)
-  assert.match(warnings[0]!, /"to": the time has no zone and is read as 2026-01-31T07:00:00[Z+-]/)
-})

@@ -40,6 +40,11 @@ export function withLocalZone(text: string): string {
   return zone === '' ? formatTime(ms) : text
 }
 
+/** Whether the text is a time without a zone. */
+export function lacksZone(text: string): boolean {
+  return withLocalZone(text) !== text
+}
+
 /** Says how this process reads a time without a zone. Undefined for other text. */
 export function zoneWarning(text: string): string | undefined {
   const understood = withLocalZone(text)

@@ -43,11 +43,10 @@ test('every way to give a filter says how == is read', async (t) => {
   }
 })
 
-test('nsqd says how it reads a doubtful time or rate, and Admin sends its zone', async (t) => {
+test('nsqd says how it reads a past time or a doubtful rate, and Admin sends its zone', async (t) => {
   const { httpAddress } = await startNsqd(t)
   const url = `http://${httpAddress}/topic/settings?topic=mail`
   const local = { hold_until: '9000-01-31 07:00' }
-  assert.match(await warningsFrom(url, 'PUT', local), /no zone and is read as 9000-01-31T07:00:00/)
   assert.match(await warningsFrom(url, 'PUT', { hold_until: '2000-01-31Z' }), /nothing is held/)
   assert.match(await warningsFrom(url, 'PUT', { rate: '100/M' }), /read as minutes/)
   assert.equal(await warningsFrom(url, 'PUT', { hold_until: 'off', rate: '100/m' }), '')
@@ -58,20 +57,39 @@ test('nsqd says how it reads a doubtful time or rate, and Admin sends its zone',
   assert.equal(nodes[0]!.settings['hold_until'], new Date(9000, 0, 31, 7).toISOString())
 })
 
-test('status says how a time without a zone was read when a consumer created a channel', async (t) => {
+const requestsWith = (time: string): [string, string, object?][] => [
+  ['POST', `/channel/create?channel=created&from=${time}`],
+  ['POST', `/channel/seek?channel=old&to=${time}`],
+  ['POST', `/receive?wait=0s&channel=polled&from=${time}`],
+  ['PUT', '/topic/settings?channel=old', { hold_until: time }],
+  ['PUT', '/topic/settings?channel=old', { 'hold-until': time }],
+  ['PUT', '/channel/declare?channel=declared', { settings: { hold_until: time } }],
+]
+
+test('nsqd refuses a time without a zone, and changes nothing', async (t) => {
   const { httpAddress, tcpAddress } = await startNsqd(t)
-  const from = 'from=2026-01-31T07:00'
-  for (const query of [`polled&${from}`, `polled&${from}`, `zoned&${from}Z`]) {
-    const url = `http://${httpAddress}/receive?topic=mail&wait=0s&channel=${query}`
-    assert.equal((await fetch(url, { method: 'POST' })).status, 200)
+  using admin = new Admin({ nsqd: httpAddress })
+  await admin.createChannel('mail', 'old')
+  const send = (method: string, path: string, body?: object): Promise<Response> =>
+    fetch(`http://${httpAddress}${path}&topic=mail`, {
+      method,
+      ...(body && { body: JSON.stringify(body) }),
+    })
+  for (const request of ['2026-01-31T07:00', '2026-01-31'].flatMap(requestsWith)) {
+    const response = await send(...request)
+    assert.equal(response.status, 400, request[1])
+    assert.match(await response.text(), /needs its zone|add a zone/, request[1])
   }
   const socket = connect(Number(tcpAddress.split(':')[1]), '127.0.0.1')
   t.after(() => socket.destroy())
-  socket.write(`  V2SUB mail subscribed ${from}\n`)
-  await once(socket, 'data')
+  socket.write('  V2SUB mail subscribed from=2026-01-31T07:00\n')
+  assert.match(String(await once(socket, 'data')), /E_INVALID.*needs its zone/)
+  const { out } = await tsq('channel', 'list', 'mail', `--nsqd-http-address=${httpAddress}`)
+  assert.match(out, /old/)
+  assert.doesNotMatch(out, /created|polled|declared|subscribed/)
 
-  const { out } = await tsq('status', '--all', `--nsqd-http-address=${httpAddress}`)
-  assert.match(out, /logged 1 warning.*channel polled: the time has no zone/)
-  assert.match(out, /channel subscribed: the time has no zone/)
-  assert.doesNotMatch(out, /channel zoned: the time/)
+  for (const request of requestsWith('2026-01-31T07:00Z'))
+    assert.equal((await send(...request)).status, 200, request[1])
+  await admin.createChannel('mail', 'local', { from: '2026-01-31T07:00' })
+  await admin.seek('mail', 'local', '2026-01-31 07:00')
 })

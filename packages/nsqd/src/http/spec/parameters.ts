@@ -9,7 +9,6 @@ import {
   parseWhere,
   PEEK_STATES,
   type PeekState,
-  POSITION_SYNTAX,
   WHERE,
 } from '@tsq/broker'
 import { PAUSE_MS } from '@tsq/cluster'
@@ -41,7 +40,7 @@ import {
   type Range,
   yesOrNo,
 } from './parameter.ts'
-import { type GivenPosition, parseGivenPosition } from '../../positions.ts'
+import { GIVEN_POSITION_SYNTAX, type GivenPosition, parseGivenPosition } from '../../positions.ts'
 
 export const LIST_LIMIT: Range = { default: 10, maximum: 100 }
 export const PAGE_LIMIT: Range = { default: 100, maximum: 1_000 }
@@ -185,7 +184,7 @@ export type PositionAt = (nowMs: number) => GivenPosition
 export const position: Parameter<PositionAt> = {
   kind: 'time',
   schema: {
-    ...text(`A position in the topic's log: ${POSITION_SYNTAX}.`).schema,
+    ...text(`A position in the topic's log: ${GIVEN_POSITION_SYNTAX}.`).schema,
     minLength: 1,
     examples: ['beginning', '2h'],
   },
@@ -194,7 +193,7 @@ export const position: Parameter<PositionAt> = {
 export const requiredPosition: Defaulted<PositionAt> = { ...position, absent: noPosition }
 
 function noPosition(name: string): never {
-  throw invalidArg(name, POSITION_SYNTAX)
+  throw invalidArg(name, GIVEN_POSITION_SYNTAX)
 }
 
 export const except = matching(

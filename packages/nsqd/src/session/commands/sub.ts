@@ -1,4 +1,4 @@
-import { ChannelFull, POSITION_SYNTAX, PublishFailure, Switchover } from '@tsq/broker'
+import { ChannelFull, PublishFailure, Switchover } from '@tsq/broker'
 import {
   encodeResponse,
   parseChannelName,
@@ -11,7 +11,7 @@ import {
 import type { CommandContext, SubscriptionReport } from '../command-context.ts'
 import { type Input, WAIT } from '../input.ts'
 import { OK_FRAME } from '../send-buffer.ts'
-import { type GivenPosition, parseGivenPosition } from '../../positions.ts'
+import { GIVEN_POSITION_SYNTAX, type GivenPosition, parseGivenPosition } from '../../positions.ts'
 
 /**
  * SUB topic channel [from=position] [report|gapless] LF: subscribes the connection to a channel. A channel that does
@@ -76,6 +76,6 @@ function positionIn(session: CommandContext, input: Input): GivenPosition | unde
   const quoted = quoteBytes(input.token(3))
   throw new ProtocolError(
     'E_INVALID',
-    `SUB ${quoted} is not valid, from must be ${POSITION_SYNTAX}`,
+    `SUB ${quoted} is not valid, from must be ${GIVEN_POSITION_SYNTAX}`,
   )
 }
