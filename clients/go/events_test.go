@@ -162,6 +162,7 @@ func TestAnEventThatHangsItsBatchDiesAlone(t *testing.T) {
 	s := newStage(t, nil)
 	s.rewrite = strings.NewReplacer(`"messages"`, `"max_run_time_ms":2000,"messages"`)
 	topic := tsq.NewTopic[int](s.client, "q")
+	equal(t, s.client.Declare(background, "q", "c", tsq.Settings{"message_retries": true}), nil)
 	for n := range 5 {
 		must(topic.Publish(background, n, &tsq.PublishOptions{Attempts: 2}))
 	}
@@ -223,6 +224,28 @@ func TestAConsumerCanBePausedAndResized(t *testing.T) {
 	s.await(5, tsq.Finished)
 	stop()
 	equal(t, consumer.Connected(), false)
+}
+
+func TestAnEventsOptionsNeedTheirSettings(t *testing.T) {
+	for _, c := range []struct {
+		setting string
+		options tsq.PublishOptions
+	}{
+		{"priorities", tsq.PublishOptions{Priority: -1}},
+		{"message_retries", tsq.PublishOptions{Attempts: 1}},
+		{"message_retries", tsq.PublishOptions{Retry: "1s"}},
+	} {
+		t.Run(c.setting, func(t *testing.T) {
+			s := newStage(t, nil)
+			topic := tsq.NewTopic[int](s.client, "shop")
+			_, err := topic.Publish(background, 1, &c.options)
+			says(t, err, "lacks the setting "+c.setting)
+			_, err = topic.PublishBulk(background, []tsq.NewEvent[int]{{Data: 1}, {Data: 2, Options: c.options}})
+			says(t, err, "lacks the setting "+c.setting)
+			equal(t, s.client.Declare(background, "shop", "billing", tsq.Settings{c.setting: true}), nil)
+			equal(t, must(topic.Publish(background, 1, &c.options)).Status, tsq.StatusAdded)
+		})
+	}
 }
 
 func TestAnEventsKeyNeedsAnOrder(t *testing.T) {

@@ -110,18 +110,18 @@ func TestAnErrorThatMeansSomethingElseIsExplained(t *testing.T) {
 	}
 }
 
-func TestAnOptionThatNoChannelActsOnWarnsOnce(t *testing.T) {
+func TestAnIDWithoutDeduplicationWarnsOnce(t *testing.T) {
 	s := newStage(t, nil)
 	s.intercept = func(url string) (int, string) {
 		if !strings.Contains(url, "/topic/settings") {
 			return 0, ""
 		}
-		return 200, `{"settings":{"priorities":"no","message_retries":"no","dedupe_by":"id"},"channels":{"a":{},"b":{"priorities":"yes"}}}`
+		return 200, `{"settings":{"dedupe_by":"off"}}`
 	}
 	for range 2 {
-		equal(t, s.client.Publish(background, "t", []byte("1"), &tsq.PublishOptions{ID: "a", Priority: 1, Attempts: 2}), nil)
+		equal(t, s.client.Publish(background, "t", []byte("1"), &tsq.PublishOptions{ID: "a"}), nil)
 	}
-	equal(t, []int{s.sent("/topic/settings"), s.log.count("level="), s.log.count("message_retries")}, []int{1, 1, 1})
+	equal(t, []int{s.sent("/topic/settings"), s.log.count("level="), s.log.count("dedupe_by=off")}, []int{1, 1, 1})
 }
 
 func TestAKeyThatTheFirstJobLacksWarnsOnce(t *testing.T) {

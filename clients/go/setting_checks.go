@@ -96,60 +96,24 @@ func (c *Client) warnIfRetryIsOff(text string, hasAttempts bool) {
 	}
 }
 
-// An effect is what an option of a message needs from its topic: one of some settings.
-type effect struct {
-	option   string
-	settings []string
-	isGiven  func(*PublishOptions) bool
-}
-
-var effects = []effect{
-	{"ID", []string{"dedupe_by"}, func(o *PublishOptions) bool { return o.ID != "" }},
-	{"Priority", []string{"priorities"}, func(o *PublishOptions) bool { return o.Priority != 0 }},
-	{"Attempts", []string{"message_retries"}, func(o *PublishOptions) bool { return o.Attempts != 0 }},
-	{"Retry", []string{"message_retries"}, func(o *PublishOptions) bool { return o.Retry != "" }},
-}
-
-type effectKey struct{ topic, option string }
-
-// A settingsView has the settings of a topic, and those that each of its channels overrides.
-type settingsView struct {
-	Settings Settings            `json:"settings"`
-	Channels map[string]Settings `json:"channels"`
-}
-
-// checkEffects warns of options that no channel of a topic acts on. It asks nsqd after the first
-// publish with each, since an operator or another program may have given the settings. The message
+// checkEffects warns of an ID on a topic that has turned deduplication off. It asks nsqd after the
+// first publish with one, since an operator or another program may have given the setting. The message
 // is stored by then, so a failure here is no failure of the call.
 func (c *Client) checkEffects(ctx context.Context, n *node, topic string, options *PublishOptions) {
-	var view settingsView
-	for _, e := range effects {
-		if !e.isGiven(options) || c.checkCount.Load() >= maxCheckedTopics {
-			continue
-		}
-		if _, isChecked := c.checked.LoadOrStore(effectKey{topic, e.option}, true); isChecked {
-			continue
-		}
-		if view.Settings == nil {
-			c.checkCount.Add(1)
-			if n.sendJSON(ctx, "GET", "/topic/settings", url.Values{"topic": {topic}}, nil, &view) != nil {
-				return
-			}
-		}
-		isIgnored := areOff(view.Settings, e.settings...)
-		for _, own := range view.Channels {
-			for _, name := range e.settings {
-				isIgnored = isIgnored && (own[name] == nil || areOff(own, name))
-			}
-		}
-		if isIgnored {
-			c.warnIgnored(e, topic)
-		}
+	if options.ID == "" || c.checkCount.Load() >= maxCheckedTopics {
+		return
 	}
-}
-
-func (c *Client) warnIgnored(e effect, topic string) {
-	c.warnOnce(fmt.Sprintf("nsqd stores the option %s, but acts on it only with the setting %s", e.option, strings.Join(e.settings, " or ")), "topic", topic)
+	if _, isChecked := c.checked.LoadOrStore(topic, true); isChecked {
+		return
+	}
+	c.checkCount.Add(1)
+	var view struct {
+		Settings Settings `json:"settings"`
+	}
+	err := n.sendJSON(ctx, "GET", "/topic/settings", url.Values{"topic": {topic}}, nil, &view)
+	if err == nil && areOff(view.Settings, "dedupe_by") {
+		c.warnOnce("an ID drops no duplicate, because the topic has dedupe_by=off", "topic", topic)
+	}
 }
 
 // areOff is false for a setting whose value is unknown.

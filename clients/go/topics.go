@@ -66,13 +66,14 @@ type PublishOptions struct {
 	// At is when the message is due. It cannot be combined with Delay.
 	At time.Time
 	// Priority orders the waiting messages: the lowest is delivered first.
+	// A topic that is not a queue refuses it without the setting priorities.
 	Priority int
 	// Name is the kind of job, by which a worker chooses its handler.
 	Name string
 	// Headers travel beside the body. To pass on those of a received job, give its [Message.UserHeaders].
 	Headers Headers
 	// Attempts and Retry override those of [QueueOptions] for this job.
-	// A topic that is not a queue needs the setting message_retries.
+	// A topic that is not a queue refuses them without the setting message_retries.
 	Attempts int
 	Retry    string
 	// Replace lets a job take the place of the pending one with its ID. Only a queue takes it.

@@ -26,6 +26,9 @@ const (
 	messageIDTime = 5 * time.Minute
 )
 
+// settingFor has the setting without which nsqd refuses an event with a header.
+var settingFor = map[string]string{"##priority": "priorities", "##max_attempts": "message_retries", "##retry": "message_retries"}
+
 type object = map[string]any
 
 // A refusal is the body of an error response.
@@ -110,6 +113,15 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 	hasKey := given.Key != "" || slices.ContainsFunc(given.Messages, func(m message) bool { return m.Key != "" })
 	if hasKey && !query.Has("declared") && !t.statesOrder && t.settings["fair_by"] != "key" {
 		return refusal{"KEY_UNUSED", "the key orders nothing, because the topic has no order_by; declare it with order_by=key"}
+	}
+	if query.Has("durable") && !query.Has("declared") {
+		for _, m := range append([]message{given.message}, given.Messages...) {
+			for header, setting := range settingFor {
+				if m.Headers[header] != "" && t.settings[setting] == nil {
+					return refusal{"OPTION_UNUSED", "an option has no effect, because the topic lacks the setting " + setting + "; declare it"}
+				}
+			}
+		}
 	}
 	switch path {
 	case "/info":

@@ -282,13 +282,26 @@ def test_a_refusal_by_nsqd_says_what_to_write(url, topic):
         Queue("two words", url).declare()
 
 
-def test_a_priority_that_a_topic_ignores_names_its_setting(url, topic, caplog):
-    Client(url).declare(topic, "audit")
-    Client(url).declare(topic, "billing", {"priorities": True})
-    Client(url).publish(topic, DATA, priority=-1)
-    assert caplog.messages == []
-    Client(url).publish(f"{topic}2", DATA, priority=-1)
-    assert ["priorities" in message for message in caplog.messages] == [True]
+def check_a_priority_needs_its_setting(url, topic):
+    client = Client(url)
+    client.declare(topic, "audit")
+    for publish in (
+        lambda: client.publish(topic, DATA, priority=-1),
+        lambda: client.publish_bulk(topic, [DATA, NewMessage(DATA, priority=-1)]),
+    ):
+        with pytest.raises(RefusedError, match="lacks the setting priorities") as refusal:
+            publish()
+        assert refusal.value.code == "OPTION_UNUSED"
+    client.declare(topic, "billing", {"priorities": True})
+    assert client.publish(topic, DATA, priority=-1).status == "added"
+    Queue(f"{topic}2", url).add(DATA, priority=1)
+    assert client.publish(f"{topic}2", DATA, priority=-1).status == "added"
+
+
+def test_a_priority_that_a_topic_would_ignore_is_refused(url, topic):
+    check_a_priority_needs_its_setting(url, topic)
+    with FakeServer():
+        check_a_priority_needs_its_setting(url, topic)
 
 
 def check_a_key_needs_an_order(client, topic):

@@ -162,7 +162,7 @@ class Call:
         except Exception as error:
             # A worker, a wait and a publish say these once they have accepted their arguments.
             late = "FakeServer has no workers", "does not keep results", "no such job"
-            late += ("the key orders nothing",)
+            late += ("the key orders nothing", "lacks the setting")
             return None if any(text in str(error) for text in late) else error, warnings
         finally:
             _runtime.log.removeHandler(handler)

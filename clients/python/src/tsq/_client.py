@@ -15,7 +15,7 @@ from ._calls.channel import Channel
 from ._calls.data import check_encoder, encode_data
 from ._calls.declaration import format_settings
 from ._calls.outbox import DEFAULT_TABLE, Outbox, check_topic_name
-from ._calls.outgoing import Outgoing, outgoing_event
+from ._calls.outgoing import Outgoing, outgoing_event, settings_for
 from ._calls.publish_order import PublishOrder
 from ._calls.publishing import Event, Publisher
 from ._calls.sizes import SizeLimit
@@ -87,6 +87,9 @@ class _BaseClient:
             if (server := fake.active()) is not None:
                 if any(one.key for one in checked):
                     server._topic(topic).check_event_key()
+                if transaction is None:
+                    headers = (name for one in checked for name in one.headers)
+                    server._topic(topic).check_event_options(settings_for(headers))
                 outcomes = [server._topic(topic).publish(one) for one in checked]
                 if transaction is None:
                     return results_of("message", checked, outcomes)

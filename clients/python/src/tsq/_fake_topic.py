@@ -2,7 +2,7 @@
 
 import json
 from base64 import b64decode, b64encode
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from itertools import count
 
@@ -11,7 +11,7 @@ from ._calls.effects import useless_key, uses_keys
 from ._calls.following import Updates
 from ._calls.hold import Hold
 from ._calls.operations import change, find
-from ._calls.outgoing import SKIP_HEADER, Outgoing
+from ._calls.outgoing import SKIP_HEADER, Outgoing, settings_for
 from ._calls.schedules import OPERATIONS as SCHEDULE_OPERATIONS
 from ._calls.taken_ids import Status, results_of
 from ._errors import RefusedError
@@ -154,6 +154,12 @@ class FakeTopic:
             problem = f"the key orders nothing, because topic {self._name} has no order_by"
             raise RefusedError("KEY_UNUSED", f'{problem}; declare it with {{"order_by": "key"}}')
 
+    def check_event_options(self, settings: Iterable[str]) -> None:
+        for setting in sorted(settings):
+            if self._settings.get(setting) is None:
+                problem = f"an option has no effect, because topic {self._name} lacks the setting"
+                raise RefusedError("OPTION_UNUSED", f"{problem} {setting}; declare it")
+
     def publish(self, message: Outgoing) -> Status:
         earlier = self._by_id.get(message.id)
         uses_ids = self._settings.get("dedupe_by") not in (False, "off", "body")
@@ -221,6 +227,8 @@ class FakeTopic:
         )
 
     def _add(self, job: Outgoing) -> Status:
+        for setting in settings_for(job.headers):  # A queue turns these on.
+            self._settings.setdefault(setting, "yes")
         status: AddStatus = "added"
         if (earlier := self._by_id.get(job.id)) is not None:
             is_recent = self._clock.now - earlier.added < _JOB_ID_SECONDS

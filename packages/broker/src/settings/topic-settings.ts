@@ -238,6 +238,14 @@ export class TopicSettings {
     return this.#ownOf(channel)[DECLARED]
   }
 
+  /** Whether the topic or some channel states a value, even `no`. Allocates nothing. */
+  states(name: string): boolean {
+    if (this.isDamaged || isStatedIn(this.#topic, name)) return true
+    for (const { overrides } of this.#layers) if (isStatedIn(overrides, name)) return true
+    for (const overrides of this.#channels.values()) if (isStatedIn(overrides, name)) return true
+    return false
+  }
+
   /**
    * Whether a publisher's key has a use on the topic or on some channel. A stated `order_by=off` counts too, so that an operator
    * who turns the order off does not stop the publishers. Runs for each publish with a key, and allocates nothing.
@@ -575,6 +583,10 @@ function merge(layers: readonly Layer[]): SettingOverrides {
 
 function hashOf(text: string): string {
   return crc32c(text).toString(16).padStart(8, '0')
+}
+
+function isStatedIn(overrides: SettingOverrides, name: string): boolean {
+  return (overrides[name] ?? undefined) !== undefined
 }
 
 function takesKeysIn(overrides: SettingOverrides): boolean {

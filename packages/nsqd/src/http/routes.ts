@@ -23,6 +23,7 @@ import { watchRoute } from './jobs/watch-route.ts'
 import { peekRoutes } from './peek-routes.ts'
 import { batchRoute } from './publish/batch-route.ts'
 import { withKeyCheck } from './publish/keys.ts'
+import { withOptionCheck } from './publish/options.ts'
 import { publishRoutes } from './publish/publish-routes.ts'
 import { consumerRoutes } from './receive/receive-route.ts'
 import { checkGivenValues } from './spec/given-values.ts'
@@ -46,7 +47,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...strandedRoutes(nsqd),
     ...unregisterRoutes(nsqd),
     ...(nsqd.options.debugEndpoints ? debugRoutes() : []),
-    ...publishRoutes(nsqd).map((route) => withKeyCheck(route, nsqd)),
+    ...publishRoutes(nsqd).map((route) => withKeyCheck(withOptionCheck(route, nsqd), nsqd)),
     batchRoute(nsqd),
     ...peekRoutes(nsqd),
     messageRoute(nsqd),

@@ -57,6 +57,11 @@ test('a parameter that a route would not honour is refused, and changes nothing'
       (query) => `POST /pub?topic=t&${query}`,
     ),
     KEY_UNUSED: ['POST /pub?topic=t&key=k', 'POST /mpub?topic=t&key=k'],
+    OPTION_UNUSED: [
+      'POST /pub?topic=t&priority=1',
+      'POST /mpub?topic=t&priority=-1',
+      `POST /pub?topic=t&durable=true&headers_json=${encodeURIComponent('{"##retry":"1s"}')}`,
+    ],
     INVALID_ARG_TTL: ['POST /pub?topic=t&ttl=3600', 'POST /mpub?topic=t&ttl=3600'],
     INVALID_ARG_PRIORITY: ['POST /pub?topic=t&priority=high'],
     INVALID_ARG_ANSWER: ['POST /pub?topic=t&answer=json'],

@@ -11,7 +11,7 @@ from .._models import Json
 from .._runtime import printable, warn_once
 from .outgoing import Outgoing
 
-_SETTINGS_FOR = {"id": ["dedupe_by"], "key": ["order_by", "fair_by"], "priority": ["priorities"]}
+_SETTINGS_FOR = {"id": ["dedupe_by"], "key": ["order_by", "fair_by"]}
 _MAX_CHECKS = 1000
 """Limits the memory and the requests of a client that publishes to ever new topics."""
 
@@ -67,22 +67,14 @@ class TopicEffects:
     """Asks nsqd, since an operator or another program may have given a topic's settings."""
 
     def __init__(self) -> None:
-        self._checked: set[tuple[str, str]] = set()
+        self._checked: set[str] = set()
 
     async def check(self, node: Node, waiter: Waiter, topic: str, message: Outgoing) -> None:
         """The message is stored by now, so a failure here is no failure of the call."""
-        given = {
-            "id": message.token,
-            "priority": message.headers.get("##priority"),
-        }
-        new = [name for name in given if given[name] and (topic, name) not in self._checked]
-        if not new or len(self._checked) >= _MAX_CHECKS:
+        if not message.token or topic in self._checked or len(self._checked) >= _MAX_CHECKS:
             return
-        self._checked.update((topic, name) for name in new)
+        self._checked.add(topic)
         with suppress(TsqError):
             view = await node.send_json("GET", "/topic/settings", waiter, {"topic": topic})
-            overrides: list[Json] = [{}, *view["channels"].values()]
-            for name in new:
-                if all(is_ignored(name, view["settings"] | own) for own in overrides):
-                    needed = f"only with the setting {' or '.join(_SETTINGS_FOR[name])}"
-                    warn_once(f"{topic}: nsqd stores {name}=, but acts on it {needed}")
+            if is_ignored("id", view["settings"]):
+                warn_once(f"{topic}: id= drops no duplicate, because the topic has dedupe_by=off")

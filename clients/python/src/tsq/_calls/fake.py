@@ -5,6 +5,7 @@
 
 import os
 import sys
+from collections.abc import Iterable
 from functools import cache, wraps
 from importlib import import_module
 from typing import Any, Protocol
@@ -24,6 +25,8 @@ class Topic(Protocol):
     def configure(self, settings: Json) -> None: ...
 
     def check_event_key(self) -> None: ...
+
+    def check_event_options(self, settings: Iterable[str]) -> None: ...
 
     def publish(self, message: Outgoing) -> Status: ...
 

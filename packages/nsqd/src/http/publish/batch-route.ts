@@ -17,6 +17,7 @@ import { defer as deferParameter } from '../spec/parameters.ts'
 import { extMessage, type PublishLimits } from './headers.ts'
 import { contentOf, encodeHeaders, hasTooManyValues } from './json-message.ts'
 import { checkKeyUse } from './keys.ts'
+import { checkOptionUse, type OptionHeaders, settingsNeededBy } from './options.ts'
 import {
   acknowledged,
   checkDefer,
@@ -55,6 +56,12 @@ export function batchRoute(nsqd: HttpHost): Route {
       const hasKeys = !params.declared(request) && entries.some(({ key }) => key !== undefined)
       const checking = hasKeys ? checkKeyUse(nsqd, name) : undefined
       if (checking !== undefined) await checking
+      if (hasEvents && !params.declared(request)) {
+        // `messageOf` has validated the headers.
+        const needed = entries.flatMap(({ headers }) => settingsNeededBy(headers as OptionHeaders))
+        const waiting = checkOptionUse(nsqd, name, [...new Set(needed)])
+        if (waiting !== undefined) await waiting
+      }
       const topic = topicFor(nsqd, name, hasEvents)
       const full = topic.intake.fullFilters?.()
       for (const { bytes } of full === undefined || messages.length === 1 ? [] : messages) {

@@ -88,6 +88,25 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     ])
   })
 
+  void test("an event's options need their settings, which may be stated as no", async (t) => {
+    const stated = { match: 'stated', priorities: false, message_retries: true }
+    const nsqd = await runNsqd(t, { topics: [stated] })
+    for (const name of ['##priority', '##max_attempts', '##retry']) {
+      const headers = { [name]: name === '##retry' ? '1s' : '2' }
+      const body = JSON.stringify({ messages: [{ body: 'a' }, { body: 'b', headers }] })
+      const single = `/pub?headers_json=${encodeURIComponent(JSON.stringify(headers))}&`
+      for (const target of [single, '/pub/batch?']) {
+        const send = (query: string): Promise<string> => publish(nsqd, target + query, body)
+        assert.match(await send('topic=plain&durable=true'), /^400 .*OPTION_UNUSED/, name)
+        assert.match(await send('topic=stated&durable=true'), /^200 /, name)
+        // A relay copies headers to topics that need none of them.
+        assert.match(await send('topic=relayed'), /^200 /, name)
+      }
+    }
+    assert.equal(nsqd.broker.find('plain'), undefined)
+    assert.equal(await publish(nsqd, '/pub?topic=plain&priority=0', 'x'), '200 OK')
+  })
+
   void test('/pub and /mpub take a priority, and refuse one that is not an integer in its range', async (t) => {
     const nsqd = await runNsqd(t, { topics: [{ match: 't', priorities: true }] })
     for (const target of ['/pub?priority=1.5', '/mpub?priority=9999999', '/pub?priority=high'])

@@ -25,7 +25,7 @@ const VALUES: Record<string, string> = {
   key: 'k',
   skip_if_taken: 'false',
   ttl: '1h',
-  priority: '1',
+  priority: '0',
   defer: '0',
   answer: 'id',
   binary: 'false',

@@ -50,7 +50,7 @@ const BY_PUBLISH_ID =
   'Give either `id` or `publish_id`. If the topic has `track_ids`, a request by `publish_id` needs only the permission to publish.'
 const priority = checked(
   text(
-    'An integer, 0 by default. A channel with the setting `priorities` delivers the lowest first.',
+    'An integer, 0 by default. A channel with the setting `priorities` delivers the lowest first. Any other than 0 is refused unless the topic or a channel states that setting.',
   ).schema,
   (given) =>
     given === '' || Math.abs(parseInteger(given) ?? Infinity) <= MAX_PRIORITY ? given : undefined,
@@ -117,7 +117,7 @@ export const MESSAGES = {
     body: BYTES,
     returns: [TEXT],
     errors: {
-      400: 'MSG_EMPTY INVALID_DEFER INVALID_HEADER KEY_UNUSED',
+      400: 'MSG_EMPTY INVALID_DEFER INVALID_HEADER KEY_UNUSED OPTION_UNUSED',
       ...NO_CHANNEL,
       409: 'IDS_NOT_TRACKED ID_TAKEN',
       413: 'MSG_TOO_BIG',
@@ -148,7 +148,7 @@ export const MESSAGES = {
     body: BYTES,
     returns: [TEXT],
     errors: {
-      400: 'INVALID_HEADER KEY_UNUSED',
+      400: 'INVALID_HEADER KEY_UNUSED OPTION_UNUSED',
       ...NO_TOPIC,
       409: 'ID_TAKEN',
       413: 'MSG_TOO_BIG BAD_BODY BAD_MESSAGE',
@@ -170,7 +170,7 @@ export const MESSAGES = {
     body: 'PublishBatch',
     returns: ['PublishedBatch'],
     errors: {
-      400: 'MSG_EMPTY INVALID_BODY INVALID_DEFER INVALID_HEADER KEY_UNUSED',
+      400: 'MSG_EMPTY INVALID_BODY INVALID_DEFER INVALID_HEADER KEY_UNUSED OPTION_UNUSED',
       ...NO_CHANNEL,
       409: 'IDS_NOT_TRACKED ID_TAKEN',
       413: 'MSG_TOO_BIG',
