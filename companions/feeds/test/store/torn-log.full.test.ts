@@ -71,8 +71,11 @@ test('a store whose log cannot be read is not opened, since LevelDB would delete
     }
     using _ = new FaultyFiles(folder.at(STORE_FOLDER), injector)
     const opening = openStore({ dataPath: folder.path }).then((store) => store.close())
-    assert.equal(await succeeds(opening), !injector.hasStruck)
-    if (injector.hasStruck) return
+    const isOpened = await succeeds(opening)
+    // The store does not need its .gitignore.
+    const hasFailed = injector.failed.some(({ subject }) => subject !== '.gitignore')
+    assert.equal(isOpened, !hasFailed)
+    if (hasFailed) return
     assert.ok(
       injector.calls.some(({ kind, subject }) => kind === 'read' && subject.endsWith('.log')),
     )

@@ -1,6 +1,6 @@
 // Keeps stored messages out of a git repository, since a data folder often lies inside a project.
 
-import { readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
 const FILE = '.gitignore'
@@ -16,15 +16,14 @@ const CONTENT = Buffer.from('# Written by tsq, which keeps its data here.\n*\n')
 export function ignoreInGit(folder: string, ownEntries?: RegExp): boolean {
   const file = path.join(folder, FILE)
   try {
-    const names = readdirSync(folder)
-    if (names.includes(FILE)) {
-      const content = readFileSync(file)
-      // The file is not synced, so a power cut can leave it empty.
-      if (content.length > 0) return content.equals(CONTENT)
-    }
-    const isOwn = (name: string): boolean => name === FILE || (ownEntries?.test(name) ?? true)
-    if (!names.every(isOwn) || realpathSync(folder) === process.cwd()) return false
-    rmSync(file, { force: true })
+    const content = existsSync(file) ? readFileSync(file) : undefined
+    // The file is not synced, so a power cut can leave it empty.
+    if (content !== undefined && content.length > 0) return content.equals(CONTENT)
+    const isShared =
+      ownEntries !== undefined &&
+      readdirSync(folder).some((name) => name !== FILE && !ownEntries.test(name))
+    if (isShared || realpathSync(folder) === process.cwd()) return false
+    if (content !== undefined) rmSync(file)
     writeFileSync(file, CONTENT, { flag: 'wx', mode: 0o600 })
     return true
   } catch {

@@ -107,6 +107,8 @@ export function faultsOf(calls: readonly Call[], outcomes = OUTCOMES): Fault[] {
 /** Records the calls of one run of a scenario, and fails those that its fault affects. */
 export class Injector {
   readonly calls: Call[] = []
+  /** The calls that have thrown the fault's error. */
+  readonly failed: Call[] = []
   /** Whether the fault has affected a call. */
   hasStruck = false
   /** Resolves when the call that hangs continues. */
@@ -155,6 +157,7 @@ export class Injector {
     if (isFirst && outcome.isShort === true) return 'short'
     if (this.#failuresLeft === 0) return 'whole'
     this.#failuresLeft -= 1
+    this.failed.push({ kind, subject })
     const paths = BY_DESCRIPTOR.has(kind) ? [] : [subject]
     throw nodeError(outcome.code, SYSCALLS[kind] ?? kind, ...paths)
   }
