@@ -300,14 +300,14 @@ export type CancelRequest = {
 /** `POST /api/promote`: ends the delay of a deferred message, in one channel or in all. */
 export type PromoteRequest = CancelRequest & { readonly channel?: string }
 
-/** `POST /api/replace` */
+/** `POST /api/replace`: keeps the message's headers, and by default its key and due time. */
 export interface ReplaceRequest {
   readonly topic: string
   readonly publish_id: string
   readonly body: string
   readonly defer_ms?: number
   readonly key?: string
-  /** Replaces only the pending message with this message id. It keeps its key, its headers and by default its due time. */
+  /** Replaces only the pending message with this message id. */
   readonly if_id?: string
 }
 

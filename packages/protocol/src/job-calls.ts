@@ -168,7 +168,7 @@ export interface JobView {
   readonly repeat?: 'retry' | 'rerun' | undefined
   readonly added?: number | undefined
   readonly started?: number | undefined
-  /** When a delayed job is due, or when a running one times out. A job that waits for children has none. */
+  /** When a delayed job is due, or when a running one times out. A job that waits for children has none. With `max_bytes`, a job that waits in its topic has the end of its delay. */
   readonly due?: number | undefined
   readonly died?: number | undefined
   /** Present if the job has a finished record. */

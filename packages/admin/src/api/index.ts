@@ -63,7 +63,6 @@ export type {
   TopicSummary,
   TotalResult,
 } from './types.ts'
-export { jobHeadersOf } from './job-headers.ts'
 
 // For `Queue`, the commands, nsqadmin and the outbox relay. The `tsq` package does not export these.
 export { failingDeparted, lacksOnlyDeparted } from './departed.ts'

@@ -1,13 +1,12 @@
 // Replaces a pending job: with a new message, or with an edited copy of itself.
 
-import { type JobView, parseExactJson } from '@tsq/protocol'
+import { isPendingState, type JobAnswer, type JobView, parseExactJson } from '@tsq/protocol'
 
 import type { Admin } from '../api/admin.ts'
 import { invalid } from '../api/arguments.ts'
 import { AdminError } from '../api/error.ts'
-import { JOB_HEADERS, jobHeadersOf } from '../api/job-headers.ts'
 import type { Replaced, ReplaceOptions } from '../api/job-types.ts'
-import { callJob, jobResult } from '../api/one-job/call.ts'
+import { type AnswerOfNode, callJob, jobResult } from '../api/one-job/call.ts'
 import type { TotalResult } from '../api/types.ts'
 import { stateText } from './jobs.ts'
 import { applied, previewOf, wordsOf } from './report.ts'
@@ -16,14 +15,17 @@ import type { Applied, Change, Target } from './types.ts'
 /** Enough to tell whether most bodies are JSON. */
 const BODY_BYTES = 64 * 1024
 
-const KEPT_HEADERS = new Set([...JOB_HEADERS, '##ttl'])
+/** What `Queue` stores of a job's options. */
+const KEPT_HEADERS = new Set(['##priority', '##max_attempts', '##retry', '##max_run_time', '##ttl'])
+
+const LOSES_PLACE = 'it loses its place, and waits behind the others'
 
 export interface Replacement extends Target {
   readonly publishId: string
   readonly body: string
 }
 
-/** Of the earlier message only a job's options are kept. Adds a message if none is pending. */
+/** Keeps the earlier message's key, due time, options and headers, except those given. Adds a message if none is pending. */
 export function replacing(
   admin: Admin,
   target: Replacement,
@@ -34,26 +36,48 @@ export function replacing(
   return {
     async preview() {
       const adds = `Adds ${name}, because none with this id is pending.`
-      const found = await find(admin, target).catch((error: unknown) => {
-        if (error instanceof AdminError && error.code === 'MESSAGE_NOT_FOUND') return undefined
-        throw error
-      })
+      const found = await findEarlier(admin, target)
       if (found === undefined) return { effect: 'change', summary: adds, notes: [], gaps: [] }
       const result = jobResult(found, {})
-      if (found.job?.state === 'running') {
+      const job = jobIn(found)
+      if (job?.state === 'running') {
         const summary = `Replaces ${name} after its current run, which is not retried if it fails.`
         return previewOf(result, { kind: 'change', summary })
       }
-      if (!isEditable(found.job)) return previewOf(result, { kind: 'change', summary: adds })
-      const summary = `Replaces ${name}. Its data, key, due time and own headers are discarded.`
-      return previewOf(result, { kind: 'loss', summary })
+      if (!isEditable(job)) return previewOf(result, { kind: 'change', summary: adds })
+      const when = dueText(dueOf(job, options.delayMs))
+      return previewOf(result, {
+        kind: 'loss',
+        summary: `Replaces the data of ${name}, and keeps its options. It is due ${when}.`,
+        notes: [job!.state === 'waiting' && LOSES_PLACE],
+      })
     },
     async apply() {
-      const { headers, warnings } = await jobHeadersOf(admin, topic, publishId)
-      const result = await admin.replace(topic, publishId, body, { ...options, headers })
-      return replaced({ ...result, warnings: [...result.warnings, ...warnings] }, name)
+      const found = await findEarlier(admin, target)
+      const job = found && jobIn(found)
+      const kept = job && { ...inheritedFrom(job, options.delayMs), key: options.key ?? job.key }
+      const result = await admin.replace(topic, publishId, body, { ...options, ...kept })
+      const hasMoved =
+        result.result === 'replaced' && job?.state === 'waiting' && kept?.key !== undefined
+      const moved = hasMoved ? [`${name} is now behind any others with its key`] : []
+      return replaced({ ...result, warnings: [...result.warnings, ...moved] }, name)
     },
   }
+}
+
+/** @throws {AdminError} if the message may exist but cannot be read, since its replacement would lose its key and due time. */
+async function findEarlier(admin: Admin, target: Replacement): Promise<AnswerOfNode | undefined> {
+  const found = await find(admin, target).catch((error: unknown) => {
+    if (!(error instanceof AdminError)) throw error
+    // A message on a stopped node is not replaced. The replacement itself warns of that node.
+    if (error.code === 'MESSAGE_NOT_FOUND' || error.result?.departed !== undefined) return undefined
+    if (error.code !== 'INCOMPLETE' && error.code !== 'UNREACHABLE') throw error
+    const why = `nothing was replaced, because the key, due time and options of ${target.publishId} could not be read: ${error.message}`
+    throw new AdminError(error.code, why, error.result)
+  })
+  const job = found && jobIn(found)
+  if (job !== undefined && isPendingState(job.state)) checkNoFamily(job)
+  return found
 }
 
 export interface Edit extends Replacement {
@@ -69,7 +93,7 @@ export function editing(admin: Admin, edit: Edit): Change<TotalResult<Replaced>>
   const name = `${wordsOf(edit).item} ${publishId}`
   const read = async () => {
     const found = await find(admin, edit)
-    const job = found.jobs?.find(isEditable) ?? found.job
+    const job = jobIn(found)
     const unchanged = jobResult(found, { result: 'changed', id: undefined } as const)
     if (!isEditable(job)) return { unchanged, obstacle: stateText(job) }
     if (job!.message_id !== ifId)
@@ -77,8 +101,6 @@ export function editing(admin: Admin, edit: Edit): Change<TotalResult<Replaced>>
     checkEdit(job!, body)
     return { unchanged, job }
   }
-  const dueOf = (job: JobView): number | undefined =>
-    edit.delayMs === undefined ? job.due : Date.now() + edit.delayMs
   return {
     async preview() {
       const { unchanged, job, obstacle } = await read()
@@ -87,13 +109,12 @@ export function editing(admin: Admin, edit: Edit): Change<TotalResult<Replaced>>
           kind: 'none',
           summary: `It cannot be replaced: ${obstacle}.`,
         })
-      const due = dueOf(job) ?? 0
-      const when = due > Date.now() ? `at ${new Date(due).toISOString()}` : 'at once'
+      const when = dueText(dueOf(job, edit.delayMs))
       return previewOf(unchanged, {
         kind: 'loss',
         summary: `Replaces the data of ${name}, and keeps its key and options. It is due ${when}.`,
         notes: [
-          job.state === 'waiting' && 'it loses its place, and waits behind the others',
+          job.state === 'waiting' && LOSES_PLACE,
           (job.attempts ?? 0) > 0 && 'its attempts start again',
         ],
       })
@@ -102,13 +123,7 @@ export function editing(admin: Admin, edit: Edit): Change<TotalResult<Replaced>>
       const { unchanged, job, obstacle } = await read()
       if (job === undefined)
         return applied(unchanged, { kind: 'unchanged', summary: `Not replaced: ${obstacle}.` })
-      const due = dueOf(job) ?? 0
-      const delayMs = Math.max(0, due - Date.now())
-      const headers = {
-        ...keptHeaders(job),
-        ...(delayMs > 0 && { '##due': String(Math.round(due)) }),
-      }
-      const options = { ifId, delayMs, headers, key: job.key, afterRun: job.running && true }
+      const options = { ...inheritedFrom(job, edit.delayMs), ifId, afterRun: job.running && true }
       return replaced(await admin.replace(topic, publishId, body, options), name)
     },
   }
@@ -119,13 +134,38 @@ function find(admin: Admin, { topic, publishId }: Replacement) {
   return callJob(admin, { op: 'find', topic, publish_id: publishId, ...content })
 }
 
+function jobIn({ job, jobs }: JobAnswer): JobView | undefined {
+  return jobs?.find(isEditable) ?? job
+}
+
+/** In Unix ms, or 0 for at once. The `due` of a running job is its timeout. */
+function dueOf(job: JobView | undefined, delayMs: number | undefined): number {
+  if (delayMs !== undefined) return Date.now() + delayMs
+  return isEditable(job) ? (job!.due ?? 0) : 0
+}
+
+function dueText(due: number): string {
+  return due > Date.now() ? `at ${new Date(due).toISOString()}` : 'at once'
+}
+
+function inheritedFrom(job: JobView, newDelayMs: number | undefined): ReplaceOptions {
+  const due = dueOf(job, newDelayMs)
+  const delayMs = Math.max(0, due - Date.now())
+  const headers = { ...keptHeaders(job), ...(delayMs > 0 && { '##due': String(Math.round(due)) }) }
+  return { delayMs, headers, key: job.key }
+}
+
 function isEditable(job: JobView | undefined): boolean {
   return job?.state === 'waiting' || job?.state === 'delayed'
 }
 
-function checkEdit(job: JobView, body: string): void {
+function checkNoFamily(job: JobView): void {
   if (job.children !== undefined || job.parent !== undefined)
     invalid('it is a parent or a child, and a replacement would take it out of its family')
+}
+
+function checkEdit(job: JobView, body: string): void {
+  checkNoFamily(job)
   if (job.body === undefined || jsonProblem(job.body) !== undefined) return
   const problem = jsonProblem(body)
   if (problem !== undefined) invalid(`its data is JSON, but the new data is not: ${problem}`)

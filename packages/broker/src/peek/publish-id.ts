@@ -9,6 +9,7 @@ import {
   MESSAGE_BODY_OFFSET,
 } from '@tsq/protocol'
 
+import { isParentTime } from '../log/parents.ts'
 import { splitRecord } from '../channel/finished/format.ts'
 import { idFormsOf } from './filter.ts'
 import { checkedSequenceOf } from '../history/positions.ts'
@@ -81,7 +82,13 @@ export function readContent(
   topic: Topic,
   id: string,
 ):
-  | { readonly body: Buffer; readonly headers: string | undefined; readonly publishedMs: number }
+  | {
+      readonly body: Buffer
+      readonly headers: string | undefined
+      readonly publishedMs: number
+      /** The end of the delay that it was published with, in Unix ms. */
+      readonly dueMs: number | undefined
+    }
   | undefined {
   for (const part of topic.parts) {
     const sequence = checkedSequenceOf(part, id)
@@ -94,6 +101,7 @@ export function readContent(
       body: Buffer.from(bytes.subarray(body, start + frameBytesAt(bytes, start))),
       headers: hasHeaders ? bytes.toString('utf8', at + HEADERS_AT, body) : undefined,
       publishedMs: Math.floor(publishedMsAt(bytes, start) + EXACT_TO_MS),
+      dueMs: frame.dueMs > 0 && !isParentTime(frame.dueMs) ? frame.dueMs : undefined,
     }
   }
   return undefined

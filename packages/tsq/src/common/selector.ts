@@ -1,4 +1,4 @@
-import type { Option } from '@tsq/daemon'
+import { type Option, text } from '@tsq/daemon'
 
 /** Distinguishes an absent selector from an empty one, such as `--where=$UNSET`, which must not match everything. */
 export function withoutDefault<T>(option: Option<T>): Option<T | undefined> {
@@ -7,4 +7,13 @@ export function withoutDefault<T>(option: Option<T>): Option<T | undefined> {
     default: undefined,
     problem: (value) => (value === undefined ? undefined : option.problem(value)),
   }
+}
+
+/** A text that may be absent, but not empty as an unset shell variable leaves it. */
+export function optionalText(
+  spec: Pick<Option<string>, 'flag' | 'doc'> & { readonly group?: string },
+): Option<string | undefined> {
+  const check = (value: string): string | undefined =>
+    value === '' ? 'must not be empty' : undefined
+  return withoutDefault(text({ ...spec, default: '', check }))
 }

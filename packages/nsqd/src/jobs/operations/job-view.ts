@@ -51,7 +51,9 @@ export function answerOf(status: Status, call: Shown): JobAnswer | undefined {
     channel,
   }))
   const job =
-    jobs.find(({ state }) => isPendingState(state)) ?? jobs[0] ?? jobOf(IN_TOPIC, status, call)
+    jobs.find(({ state }) => isPendingState(state)) ??
+    jobs[0] ??
+    jobOf({ ...IN_TOPIC, due: status.dueMs }, status, call)
   return { outcome: 'unchanged', scope: 'cluster', result: resultOf(job), job, jobs }
 }
 

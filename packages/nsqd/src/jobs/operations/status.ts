@@ -23,6 +23,8 @@ export interface Status {
   readonly message: Message
   /** Known if the content was read from the topic's log. */
   readonly publishedMs: number | undefined
+  /** The end of its publish's delay, if that is ahead and the content was read from the topic's log. */
+  readonly dueMs?: number | undefined
 }
 
 /**
@@ -100,7 +102,8 @@ export function* statusOf(
   if (located !== undefined && hasFinished && !locateMessage(topic, id!, broker.clock.wallMs()))
     return undefined
   const publishedMs = message.id === id ? content?.publishedMs : undefined
-  return { isStored, channels, message, publishedMs }
+  const dueMs = (content?.dueMs ?? 0) > broker.clock.wallMs() ? content?.dueMs : undefined
+  return { isStored, channels, message, publishedMs, dueMs }
 }
 
 function viewOf(
