@@ -103,6 +103,8 @@ test(
       /"typo"; nothing was changed/,
     )
     assert.equal((await command('drop', 'order', '--topic=')).code, 2)
+    for (const verb of ['retry', 'drop'])
+      assert.match((await command(verb, 'order')).err, /all failed rows .* add --yes/)
     assert.match((await command('retry', 'order', 'big-for-relay')).out, /^1 row moved/)
     assert.match((await command('drop', 'order', '--topic=t')).out, /^3 rows dropped/)
     await emptied(db, '"order"')

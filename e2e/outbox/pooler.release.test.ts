@@ -46,8 +46,8 @@ test(
       await emptied(app, 'shared')
       assert.deepEqual([await one.stored(), await state()], [1, before])
     }
-    for (const verb of ['status', 'retry', 'drop'])
-      assert.equal((await command(pooler.url, 'shared', verb)).code, 0)
+    for (const [verb, ...flags] of [['status'], ['retry', '--yes'], ['drop', '--yes']] as const)
+      assert.equal((await command(pooler.url, 'shared', verb, ...flags)).code, 0)
     assert.deepEqual(await state(), before)
   },
 )
@@ -243,7 +243,7 @@ test('in statement mode, the commands work, and a relay must be told', { skip },
   await using one = await localRelay(`${pooler.url}?pool_mode=statement`, 'plain')
   await emptied(app, 'plain')
   await app.query('UPDATE plain_failed SET deliver_at = NULL')
-  assert.match((await command(pooler.url, 'plain', 'retry')).out, /^1 row moved/)
+  assert.match((await command(pooler.url, 'plain', 'retry', '--yes')).out, /^1 row moved/)
   await emptied(app, 'plain')
   assert.deepEqual([await one.stored(), one.relay.problem], [2, undefined])
   assert.doesNotMatch(one.log.join('\n'), /statement/)

@@ -57,7 +57,12 @@ test('the commands work on the visible rows, and warn of the others', { skip }, 
     ['status', { pending: 1, failed: 1, hasHiddenRows: true }],
     ['drop', { count: 1 }],
   ] as const) {
-    const flags = [`--postgres-url=${asRelay}`, '--table=own', '--json']
+    const flags = [
+      `--postgres-url=${asRelay}`,
+      '--table=own',
+      '--json',
+      ...(verb === 'drop' ? ['--yes'] : []),
+    ]
     const { code, out, err } = await outboxCommand(verb, ...flags)
     assert.equal(code, 0, err)
     assert.match(err, /row-level security hides rows of own_failed/)
@@ -132,7 +137,12 @@ test('a row is not lost between the two tables', { skip }, async () => {
     CREATE TRIGGER a BEFORE INSERT ON swallowed FOR EACH ROW EXECUTE FUNCTION swallow();
     CREATE TRIGGER a BEFORE INSERT ON swallowed_failed FOR EACH ROW EXECUTE FUNCTION swallow()`,
   )
-  const retry = await outboxCommand('retry', `--postgres-url=${postgres!.url}`, '--table=swallowed')
+  const retry = await outboxCommand(
+    'retry',
+    `--postgres-url=${postgres!.url}`,
+    '--table=swallowed',
+    '--yes',
+  )
   assert.match(retry.err, /INSERT skipped 1 /)
   await using one = await localRelay(asRelay, 'swallowed')
   await until('the cause', () => one.log.some((line) => line.includes('INSERT skipped 2 ')))

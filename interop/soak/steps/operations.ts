@@ -46,7 +46,7 @@ export async function deployWorker({ application }: Stage, name: string): Promis
 
 export async function returnDeadLetters(stage: Stage): Promise<void> {
   stage.application.returnsMs.push(performance.now())
-  await stage.tsq('dead', 'return', 'jobs', 'workers')
+  await stage.tsq('dead', 'return', 'jobs', 'workers', '--yes')
 }
 
 export const OPERATIONS: Steps = {

@@ -361,6 +361,8 @@ export interface SettledDeadLetters {
   readonly isFull?: true
   /** How many of those that remain were not returned because a pending message has their publish id, or their job with children was cancelled or added again. */
   readonly idTaken?: number
+  /** The given ids that are known to match no dead letter. Only the total has it. */
+  readonly unknownIds?: readonly string[]
 }
 
 /** How and when a message ended, as `keep_finished` has recorded it. Times are in ISO 8601. */

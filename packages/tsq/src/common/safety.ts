@@ -2,7 +2,7 @@
 
 import { createInterface } from 'node:readline'
 
-import { boolean, defineOptions } from '@tsq/daemon'
+import { boolean, defineOptions, type OptionsOf } from '@tsq/daemon'
 import { currentIo } from '@tsq/daemon/command'
 
 export const safetyOptions = defineOptions({
@@ -46,4 +46,18 @@ export async function confirmLoss(effect: string, question: string): Promise<und
 
 export function lossRefusal(effect: string): Error {
   return new Error(`${effect}. Nothing was changed; to accept that, add --yes`)
+}
+
+/** Whether a change would be made although nobody is asked and nobody has said yes. */
+export function isUnconfirmed({ dryRun, yes }: OptionsOf<typeof safetyOptions>): boolean {
+  return !dryRun && !yes && !isInteractive()
+}
+
+/**
+ * An unquoted shell variable that is empty leaves no trace, so a command without ids may have been meant for a few.
+ *
+ * @param effect such as `drop all dead letters`.
+ */
+export function refusalOfAll(effect: string): Error {
+  return lossRefusal(`without ids or a selection flag, this would ${effect}`)
 }

@@ -9,6 +9,7 @@ import { expectedWhere, parseFailure, parseWhere, WHERE } from '@tsq/nsqd'
 import { counted } from '../common/output.ts'
 import { MAX_JSON_BODY_BYTES, previewOf, withJsonBody } from '../common/body.ts'
 import { chosenIdOf, jobLabelsOf } from '../common/job-labels.ts'
+import { isUnconfirmed, refusalOfAll } from '../common/safety.ts'
 import { withoutDefault } from '../common/selector.ts'
 import { askAndChange } from '../common/change.ts'
 import { channelArgs } from '../common/channel-argument.ts'
@@ -129,7 +130,8 @@ function settling(verb: 'return' | 'drop', done: string): Verb {
       `mail workers --error='Error: no mailbox for *'`,
     ],
     notes: [
-      `Without ids or a selection flag, all current dead letters of the channel are ${done}. Other channels are not affected.`,
+      `Without ids or a selection flag, all current dead letters of the channel are ${done}, and a script needs \`--yes\`. Other channels are not affected.`,
+      `The exit code is 1 if an id matches no dead letter, or its dead letter has to stay. Those of the other ids are still ${done}.`,
       ...(verb === 'return'
         ? [
             'Of several dead letters with one publish id, that id returns only the latest, unless `--where` or `--why` is given.',
@@ -142,8 +144,10 @@ function settling(verb: 'return' | 'drop', done: string): Verb {
       if (error === '') throw new UsageError('--error needs the ERROR of a group')
       if (error !== undefined && (ids ?? why) !== undefined)
         throw new UsageError('--error cannot be combined with ids or --why')
+      const isForAll = (ids ?? where ?? why ?? error ?? limit) === undefined
       const takesLatest = verb === 'return' && (where ?? why) === undefined
       let kept: string[] = []
+      let fewest = 0
       return askAndChange(call, {
         async change(admin) {
           const named = await idsOf(admin, topic, channel, ids, isPublishId)
@@ -151,12 +155,18 @@ function settling(verb: 'return' | 'drop', done: string): Verb {
             ? await latestOfEachId(admin, topic, channel, named)
             : { filter: named, notes: [] }
           kept = notes
-          return settlingDead(
+          const idCount = filter.publishId === undefined ? new Set(filter.ids).size : 1
+          fewest = Math.min(idCount, limit ?? Infinity)
+          const change = settlingDead(
             admin,
             verb,
             { topic, channel },
             { ...filter, where, why, error, limit },
           )
+          if (!isForAll || !isUnconfirmed(call.options)) return change
+          // A wrong topic or channel is reported first.
+          await change.dryRun()
+          throw refusalOfAll(`${verb} all dead letters of ${topic}/${channel}`)
         },
         lines: (result) => [
           ...perNode(
@@ -166,7 +176,9 @@ function settling(verb: 'return' | 'drop', done: string): Verb {
           ),
           ...kept,
         ],
-        succeeds: ({ result }) => result.unread === undefined,
+        // Only the count shows a missing id that a topic reads from the body.
+        succeeds: ({ result }) =>
+          (result.unread ?? result.unknownIds) === undefined && result.count >= fewest,
       })
     },
   })

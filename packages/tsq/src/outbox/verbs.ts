@@ -24,7 +24,13 @@ import {
 
 import { counted, json, printable } from '../common/output.ts'
 import { withoutDefault } from '../common/selector.ts'
-import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
+import {
+  confirm,
+  isInteractive,
+  isUnconfirmed,
+  refusalOfAll,
+  safetyOptions,
+} from '../common/safety.ts'
 import { tableOptions } from './table-options.ts'
 
 const URL = '--postgres-url=postgres://app@db/shop'
@@ -134,11 +140,15 @@ function settling(method: 'retry' | 'drop', action: string, done: string): Verb 
     args: { id: repeated(argument('the id of a failed row'), 0) },
     isDestructive: true,
     examples: [`${URL} --topic=orders --dry-run`],
-    notes: [`Without ids or \`--topic\`, all failed rows are ${done}. ${GUIDE}`],
+    notes: [
+      `Without ids or \`--topic\`, all failed rows are ${done}, and a script needs \`--yes\`. ${GUIDE}`,
+    ],
     async run(call) {
       const { options, args } = call
       const { dryRun } = options
       const selection = { ids: args.id.length > 0 ? args.id : undefined, topic: options.topic }
+      if ((selection.ids ?? selection.topic) === undefined && isUnconfirmed(options))
+        throw refusalOfAll(`${method} all failed rows of ${options.table}`)
       await using session = await open(call)
       const failed = new FailedRows(session, options.table)
       await warnOfHiddenRows(call, session, [`${options.table}_failed`])

@@ -89,7 +89,17 @@ test('tsq dead lists, returns and drops the dead letters of a channel', async (t
     0,
     '0 messages returned',
   ])
-  assert.deepEqual(await run(nsqd, 'dead return', ...which), [0, '2 messages returned'])
+  for (const verb of ['return', 'drop']) {
+    const [refusal, text] = await run(nsqd, `dead ${verb}`, ...which)
+    assert.equal(refusal, 1)
+    assert.match(text, /all dead letters of orders\/billing\. Nothing was changed.*--yes/)
+    for (const id of ['typo', ids[0]!])
+      assert.equal((await run(nsqd, `dead ${verb}`, ...which, id))[0], 1, `${verb} ${id}`)
+  }
+  const [partly, some] = await run(nsqd, 'dead return', ...which, `typo,${ids[2]}`)
+  assert.equal(partly, 1)
+  assert.match(some, /^1 message returned/)
+  assert.deepEqual(await run(nsqd, 'dead return', ...which, '--yes'), [0, '1 message returned'])
   assert.deepEqual(await run(nsqd, 'dead list', ...which), [0, '0 dead letters'])
 })
 

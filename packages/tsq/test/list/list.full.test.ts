@@ -57,7 +57,7 @@ test('jobs are listed, shown, promoted, retried and dropped', async (t) => {
   assert.deepEqual(runs, ['trial-bob', 'receipt-17'])
   assert.equal(await run('dead drop mail workers a,b'), '0: 1 message dropped')
   // No dead letter has that id now, so it is a list.
-  assert.match(await run('dead drop mail workers a,b'), /no dead letter matches id a\n/)
+  assert.match(await run('dead drop mail workers a,b'), /^1: [^]*no dead letter matches id a\n/)
   assert.match(await run('dead drop mail workers --publish-id'), /^2: .*--publish-id needs an id/)
   assert.equal(await run(`dead drop mail workers ${HEX_ID} --publish-id`), '0: 1 message dropped')
 })
@@ -219,4 +219,58 @@ test('finished jobs are listed, shown and run again', async (t) => {
   await recorded(3)
   assert.match(await run('find mail trial'), /workers: finished at TIME/)
   assert.doesNotMatch(await run('status --all'), /no consumer/)
+})
+
+test('a replacement keeps the key, due time and headers that its flags do not give', async (t) => {
+  const { httpAddress } = await startNsqd(t)
+  const run = (line: string) => tsq(...line.split(' '), `--nsqd-http-address=${httpAddress}`)
+  await using queue = new Queue('mail', { connection: httpAddress, orderBy: 'key' })
+  const factsOf = async (id: string): Promise<unknown[]> => {
+    const { data, key, state } = (await queue.find(id))!
+    return [data, key, state]
+  }
+  const due = new Date(Date.now() + 86_400_000)
+  await queue.add('reminder', { id: 'r', key: 'k', delay: due })
+  await run('replace mail r 1')
+  assert.deepEqual(await factsOf('r'), [1, 'k', 'delayed'])
+  const { channels } = JSON.parse((await run('find mail r --json')).out)
+  assert.ok(Math.abs(Date.parse(channels[0].due) - due.getTime()) < 20, channels[0].due)
+  await run('replace mail r 2 --key=other --delay=0')
+  assert.deepEqual(await factsOf('r'), [2, 'other', 'waiting'])
+  assert.match((await run('replace mail r 3')).err, /behind any others with its key/)
+  assert.deepEqual(await factsOf('r'), [3, 'other', 'waiting'])
+
+  await using books = new Queue('books', { connection: httpAddress, keepResults: true })
+  await books.add('parent', { id: 'p', children: [{ data: 'child' }] })
+  assert.match((await run('replace books p 4')).err, /a parent or a child/)
+  assert.equal((await books.find('p'))?.data, 'parent')
+
+  // No channel has this message yet.
+  await run('topic set plain dedupe_by=id track_ids=yes')
+  const init = { method: 'POST', body: 'old', headers: { 'X-Nsqext-trace': 't7' } }
+  await fetch(`http://${httpAddress}/pub?topic=plain&id=a&delay=30m&ttl=2h`, init)
+  await run('replace plain a new')
+  await run('channel create plain c')
+  const found = JSON.parse((await run('find plain a --body --json')).out)
+  assert.deepEqual(
+    [found.body, found.channels[0].state, found.headers.trace],
+    ['new', 'deferred', 't7'],
+  )
+  assert.ok('##ttl' in found.headers)
+})
+
+test("the replacement of a running job has its key, and is not delayed until that run's timeout", async (t) => {
+  const { httpAddress } = await startNsqd(t)
+  await using queue = new Queue('mail', { connection: httpAddress, orderBy: 'key' })
+  const runs: unknown[] = []
+  queue.work(async ({ data, key }) => {
+    if (data === 1) await tsq('replace', 'mail', 'a', '2', `--nsqd-http-address=${httpAddress}`)
+    runs.push([data, key])
+  })
+  await queue.add(1, { id: 'a', key: 'k' })
+  await until('both have run', () => runs.length === 2)
+  assert.deepEqual(runs, [
+    [1, 'k'],
+    [2, 'k'],
+  ])
 })

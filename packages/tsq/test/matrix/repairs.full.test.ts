@@ -87,8 +87,8 @@ void test('commands that need the node that is down fail until it is forgotten',
   }
   const lines = [
     'dead list % c',
-    'dead return % c',
-    'dead drop % c',
+    'dead return % c --yes',
+    'dead drop % c --yes',
     'list % c',
     'channel pause % c',
     'topic unpause %',

@@ -75,9 +75,10 @@ export async function settleDeadLetters(
 ): Promise<TotalResult<SettledDeadLetters>> {
   const { addresses, gaps } = await nodesOf(operation, topic, filter)
   const params = paramsOf(operation, topic, channel, filter)
-  if ((filter.ids ?? filter.publishId) !== undefined)
-    await checkIds(operation, addresses, params, filter)
-  else if (verb === 'drop') await checkUnprotected(operation, addresses, topic, channel)
+  const isNamed = (filter.ids ?? filter.publishId) !== undefined
+  const unknownIds = isNamed ? await checkIds(operation, addresses, params, filter) : []
+  for (const id of unknownIds) operation.warnings.push(`no dead letter matches id ${id}`)
+  if (!isNamed && verb === 'drop') await checkUnprotected(operation, addresses, topic, channel)
   const deadline = performance.now() + timeLimitMs
   const settle = (node: string, max: number): Promise<SettledDeadLetters> =>
     settleOnNode(operation, node, verb, params, max, deadline)
@@ -107,6 +108,7 @@ export async function settleDeadLetters(
     count: sum(nodes, 'count'),
     left: sum(nodes, 'left'),
     ...(idTaken > 0 && { idTaken }),
+    ...(unknownIds.length > 0 && { unknownIds }),
   }
   if (totals.left === 0 && !hasTakenAll(totals, { ...filter, limit }))
     refuseGaps(operation.result(nodes), gaps, dryRun ? 0 : totals.count)
@@ -144,13 +146,13 @@ function mayBeInBody(header: unknown): boolean {
   return typeof header !== 'string' || isFallbackId(Buffer.from(header), 0, header.length)
 }
 
-/** Refuses a message id that several nodes have, and warns of any id that none has. */
+/** Refuses a message id that several nodes have, and returns the ids that none has. */
 async function checkIds(
   operation: Operation,
   addresses: readonly string[],
   params: Params,
   filter: DeadLetterFilter,
-): Promise<void> {
+): Promise<string[]> {
   const query = { ...params, limit: String(MAX_LISTED), max_bytes: '1' }
   const listed = await operation.read(addresses, '/dead/list', query, (json) =>
     readAs(DEAD_LETTERS, json),
@@ -159,15 +161,16 @@ async function checkIds(
   const publishIds = publishIdsIn(filter)
   // An id in the body is not visible here.
   const headers = listed.flatMap(({ messages }) => messages.map((one) => one.headers?.['##id']))
-  for (const id of isComplete && !headers.some(mayBeInBody) ? publishIds : [])
-    if (!headers.includes(id)) operation.warnings.push(`no dead letter matches id ${id}`)
+  const unknown =
+    isComplete && !headers.some(mayBeInBody) ? publishIds.filter((id) => !headers.includes(id)) : []
   for (const id of filter.ids?.filter((one) => MESSAGE_ID.test(one)) ?? []) {
     const hasId = (one: MessageBody): boolean =>
       one.id === id || String(one.headers?.['##dead_id']).startsWith(id)
     const found = listed.filter(({ messages }) => messages.some(hasId))
     refuseAmbiguous(id, found)
-    if (isComplete && found.length === 0) operation.warnings.push(`no dead letter matches id ${id}`)
+    if (isComplete && found.length === 0) unknown.push(id)
   }
+  return unknown
 }
 
 function publishIdsIn({ ids = [], publishId }: DeadLetterFilter): string[] {
