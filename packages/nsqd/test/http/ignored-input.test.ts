@@ -5,6 +5,12 @@ import { call } from '../support/http.ts'
 import { runNsqd } from '../support/nsqd.ts'
 
 const ID = '0'.repeat(16)
+/** The options of the libraries' adds and publishes that are no parameters of `/pub`, and some of other queues. */
+const JOB_OPTIONS =
+  `replace reuse_id reuseId ReuseID at At name attempts retry max_run_time maxRunTime headers children
+  allow_failed_children transaction skipIfTaken delayMs ttlMs after_run due scheduled_at startAfter backoff`.split(
+    /\s+/,
+  )
 
 async function warningsFor(t: TestContext, requests: readonly string[]): Promise<string[]> {
   const lines: string[] = []
@@ -45,6 +51,9 @@ test('a parameter that a route would not honour is refused, and changes nothing'
       ),
       ...['deffer=1', 'delayMs=9', 'countdown=9', 'Key=k', 'topic=u', 'max_attempts=1'].map(
         (query) => `POST /pub?topic=t&${query}`,
+      ),
+      ...JOB_OPTIONS.flatMap((name) =>
+        ['pub', 'mpub'].map((path) => `POST /${path}?topic=t&${name}=1`),
       ),
       'POST /topic/create?topic=t&ttl=1h',
       'POST /topic/pause?topic=t&until=10:00',

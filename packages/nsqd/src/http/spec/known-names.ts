@@ -9,6 +9,9 @@ const FORMAT = 'format'
 /** What other brokers call the options of a publish, and tsq's libraries call them beside the routes' own names. */
 const FOREIGN =
   /^(?:delay|defer|ttl|expir|countdown|eta$|(?:deliver|run|process)at|priority|(?:message|msg|job|dedupe?|deduplication|group|publish)id|(?:idempotency|partition|ordering|routing)key|(?:max)?(?:attempts|retries))/
+/** The options of a job, in tsq's libraries and in other queues. */
+const JOB_OPTION =
+  /^(?:replace|reuse(?:id)?|afterrun|at|due(?:at|ms)?|(?:schedule|start|perform)d?(?:at|after|in)|notbefore|retry(?:delay|limit|backoff)?|backoff|maxruntime(?:ms)?|(?:job)?name|headers|children|allowfailedchildren|transaction|taskid|unique|debounce|deduplication|singletonkey|repeat|cron|every)$/
 
 const DECLARED: ReadonlySet<string> = new Set(
   [...ENDPOINTS.values()].flatMap(({ required, optional }) =>
@@ -28,6 +31,8 @@ function plain(name: string): string {
  */
 export function hasMeaning(name: string, known: readonly string[]): boolean {
   if (name === FORMAT) return false
-  if (DECLARED.has(plain(name)) || FOREIGN.test(plain(name)) || isSelectorName(name)) return true
+  const word = plain(name)
+  if (DECLARED.has(word) || FOREIGN.test(word) || JOB_OPTION.test(word) || isSelectorName(name))
+    return true
   return nearest(name, known) !== undefined
 }
