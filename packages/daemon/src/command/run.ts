@@ -187,9 +187,9 @@ async function runVerb(
       reportIgnored(`--${flag} takes one value, but got ${values.size}`)
     // An unset shell variable leaves an address list empty, or makes the next flag the value.
     const missing = isList ? /^=([\s,]*$|--)/ : /^=--/
-    if (verb.isDestructive && [...values].some((value) => missing.test(value))) {
-      throw new UsageError(`--${flag} needs a value`)
-    }
+    const isMissing = (value: string): boolean =>
+      verb.isDestructive ? missing.test(value) : isOwnFlag(verb, value.slice(1))
+    if ([...values].some(isMissing)) throw new UsageError(`--${flag} needs a value`)
   }
   const unknown = doubtful.find((word) => /^-[a-z].*=/.test(word))
   if (verb.isDestructive && unknown !== undefined)
@@ -206,6 +206,11 @@ async function runVerb(
     if (advice !== '') error.message += advice
     throw error
   }
+}
+
+/** Any other word may be a value, as a random id that begins with two dashes is. */
+function isOwnFlag({ options }: Verb, word: string): boolean {
+  return word.startsWith('--') && Object.values(options).some(({ flag }) => flag === flagName(word))
 }
 
 /** A verb may run for days, so what it writes to standard error meanwhile is a log. */

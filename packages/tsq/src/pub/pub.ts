@@ -23,7 +23,6 @@ import {
   nsqdTlsOf,
   type OptionsOf,
   readNsqdSecret,
-  text,
   textList,
 } from '@tsq/daemon'
 import {
@@ -36,6 +35,7 @@ import {
 } from '@tsq/daemon/command'
 import { withLimitHint } from '@tsq/protocol'
 
+import { optionalText } from '../common/selector.ts'
 import { publishPipelined } from './pipeline.ts'
 
 const LIMIT_MS = 3_000
@@ -77,15 +77,13 @@ const pubOptions = defineOptions({
     group: MESSAGE,
     doc: 'publish a file even if it is marked as UTF-16, which filters and handlers cannot read',
   }),
-  key: text({
+  key: optionalText({
     flag: 'key',
-    default: '',
     group: MESSAGE,
     doc: 'ordering key: channels with order_by=key deliver messages with the same key one at a time. A topic without order_by or fair_by refuses it',
   }),
-  id: text({
+  id: optionalText({
     flag: 'id',
-    default: '',
     group: MESSAGE,
     doc: 'deduplication id of a single message: a repeat is not stored again, and another message with this id is refused, unless the topic has another dedupe_by',
   }),
@@ -161,8 +159,8 @@ function problemOf(
   if (named !== undefined)
     return `to read a file, write --file=${named.slice(1)} instead of ${named}`
   if (files.indexOf('-') !== files.lastIndexOf('-')) return '--file=- can be given only once'
-  if (skipIfTaken && id === '') return '--skip-if-taken needs --id'
-  return id !== '' && count > 1 ? '--id is for a single message' : undefined
+  if (skipIfTaken && id === undefined) return '--skip-if-taken needs --id'
+  return id !== undefined && count > 1 ? '--id is for a single message' : undefined
 }
 
 async function readBody(file: string, isBinary: boolean): Promise<Buffer> {
@@ -189,8 +187,8 @@ async function readBody(file: string, isBinary: boolean): Promise<Buffer> {
 
 function messageOptions({ key, id, skipIfTaken, ttlMs, headers }: PubOptions): PublishOptions {
   return {
-    key: key || undefined,
-    id: id || undefined,
+    key,
+    id,
     skipIfTaken,
     ttlMs: Math.round(ttlMs) || undefined,
     headers: Object.fromEntries(headers.map(parseHeader)),

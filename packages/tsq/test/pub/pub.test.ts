@@ -125,3 +125,23 @@ test('tsq pub stops reading a file at 256 MiB', { skip: LINUX_ONLY }, async (t) 
   const { err } = await tsq('pub', 't', `--nsqd-tcp-address=${tcpAddress}`, '--file=/dev/zero')
   assert.match(err, /larger than 256 MiB; nothing was published/)
 })
+
+test('an id, key or token that an unset shell variable has left empty is refused', async (t) => {
+  const nsqd = await startNsqd(t)
+  const pub = ['pub', `--nsqd-tcp-address=${nsqd.tcpAddress}`, 't', 'x']
+  const replace = ['replace', `--nsqd-http-address=${nsqd.httpAddress}`, 't', 'a', 'x']
+  for (const [line, flag, next] of [
+    [pub, 'id', '--ttl=1m'],
+    [pub, 'key', '--id=7'],
+    [replace, 'key', '--delay=1m'],
+    [replace, 'token', '--json'],
+  ] as const) {
+    for (const words of [[`--${flag}=`], [`--${flag}`, ''], [`--${flag}`, next]]) {
+      const { code, err } = await tsq(...line, ...words)
+      assert.equal(code, 2, words.join(' '))
+      assert.match(err, new RegExp(`${flag}.* (must not be empty|needs a value)`))
+    }
+  }
+  assert.equal(nsqd.broker.find('t'), undefined)
+  assert.equal((await tsq(...pub, '--id', '--Xq7')).code, 0)
+})
