@@ -13,6 +13,9 @@ import { withRevision } from './file-name.ts'
 
 const FOLDER_MODE = 0o770
 const FILE_MODE = 0o666
+const PRIVATE_FILE_MODE = 0o600
+/** Sticky and writable by all users, as the default `/tmp` is. */
+const SHARED_FOLDER_BITS = 0o1002
 const LF = 0x0a
 /** Bounds the search for a free file name. */
 const MAX_REVISIONS = 1_000_000
@@ -56,13 +59,14 @@ export class ArchiveFolder {
    * @throws {Error} from the file system.
    */
   async open(name: string, firstRevision: number, nowMs: number): Promise<OpenArchive> {
-    const { workDir, logger, subject } = this.#settings
+    const { workDir, outputDir, logger, subject } = this.#settings
     if (this.#hasWorkDir) await (this.#isOneFileSystem ??= this.#checkFileSystems())
     for (let revision = firstRevision; revision < firstRevision + MAX_REVISIONS; revision++) {
       const target = path.join(workDir, withRevision(name, revision))
       if (this.#hasWorkDir && (await this.#isTaken(name, revision))) continue
       await makeFolder(path.dirname(target))
-      const handle = await this.#openFile(target)
+      const mode = await modeFor([target, path.join(outputDir, withRevision(name, revision))])
+      const handle = await this.#openFile(target, mode)
       if (handle === undefined) continue
       const file = await this.#begin(handle, target, nowMs).catch(async (error: unknown) => {
         await handle.close()
@@ -157,12 +161,12 @@ export class ArchiveFolder {
     return true
   }
 
-  async #openFile(target: string): Promise<FileHandle | undefined> {
+  async #openFile(target: string, mode: number): Promise<FileHandle | undefined> {
     const { isExclusive, logger, subject } = this.#settings
     const { O_APPEND, O_CREAT, O_EXCL, O_RDWR } = constants
     const flags = O_APPEND | O_CREAT | O_RDWR | (isExclusive ? O_EXCL : 0)
     try {
-      return await open(target, flags, FILE_MODE)
+      return await open(target, flags, mode)
     } catch (error) {
       if (!isExclusive || codeOf(error) !== 'EEXIST') throw error
     }
@@ -198,6 +202,15 @@ export class ArchiveFolder {
       openedAtMs: nowMs,
     })
   }
+}
+
+/** A folder's owner decides who may read the files in it, but a folder that all users share protects nothing. */
+async function modeFor(places: readonly string[]): Promise<number> {
+  for (const place of places) {
+    const { mode } = await stat(path.dirname(place))
+    if ((mode & SHARED_FOLDER_BITS) === SHARED_FOLDER_BITS) return PRIVATE_FILE_MODE
+  }
+  return FILE_MODE
 }
 
 async function lastByte(handle: FileHandle, size: number): Promise<number | undefined> {

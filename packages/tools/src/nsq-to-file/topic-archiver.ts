@@ -9,6 +9,7 @@ import { type Logger, MAX_TIMER_MS } from '@tsq/daemon'
 import { connectProblem } from '../common/fatal-error.ts'
 import type { ArchiveFolder, OpenArchive } from './archive-folder.ts'
 import type { FileNames } from './file-name.ts'
+import { jsonOnOneLine, spansLines } from './one-line.ts'
 import { StallDetector } from './stall-detector.ts'
 
 /** The parts of a consumer that the archive uses. */
@@ -45,6 +46,8 @@ export class TopicArchiver {
   #open: OpenArchive | undefined
   /** The file opened last. For the same name, the search starts with its next revision. */
   #last: { readonly name: string; readonly revision: number } | undefined
+  /** The latest file that has a body on several lines. */
+  #splitIn: OpenArchive | undefined
   #isTickDue = false
   #isStalled = false
   #isHangupDue = false
@@ -143,13 +146,26 @@ export class TopicArchiver {
       let open = this.#open
       const isNew = open === undefined || this.#needsRotation(open, nowMs)
       if (open === undefined || isNew) open = await this.#openNext(nowMs)
-      open.file.append(message.body)
+      open.file.append(this.#lineOf(message.body, open))
       this.#unsynced.push(message)
       if (isNew || this.#unsynced.length >= this.#settings.maxInFlight) await this.#sync()
       else if (open.file.isFull) await open.file.write()
     }
     this.#arrived.splice(0, arrived.length)
     if (first !== undefined && this.#unsynced.length > 0) this.#stalls.arrived(ageMs)
+  }
+
+  #lineOf(body: Buffer, open: OpenArchive): Buffer {
+    if (!spansLines(body)) return body
+    const line = jsonOnOneLine(body)
+    if (line === undefined && this.#splitIn !== open) {
+      this.#splitIn = open
+      const { logger, subject } = this.#settings
+      logger.warn(
+        `${subject}${open.file.path} has a message with line breaks that is not JSON, which to_nsq would publish as several; "tsq tail --json" writes any body as one line`,
+      )
+    }
+    return line ?? body
   }
 
   async #tick(): Promise<void> {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync } from 'node:fs'
+import { chmodSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { suite, test, type TestContext } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 
-import { silentLogger, withDefaults } from '@tsq/daemon'
+import { type Logger, silentLogger, withDefaults } from '@tsq/daemon'
 import { TempFolder, until } from '@tsq/testing'
 
 import { ArchiveFolder } from '../../src/nsq-to-file/archive-folder.ts'
@@ -26,6 +26,7 @@ interface Bench extends Disposable {
   readonly archiver: TopicArchiver
   readonly failures: unknown[]
   readonly output: TempFolder
+  readonly logger: Logger
 }
 
 function start(options: { gzip?: boolean; maxInFlight?: number; work?: string } = {}): Bench {
@@ -56,7 +57,14 @@ function start(options: { gzip?: boolean; maxInFlight?: number; work?: string } 
     onFatal: (error) => failures.push(error),
   })
   archiver.start()
-  return { source, archiver, failures, output, [Symbol.dispose]: () => output[Symbol.dispose]() }
+  return {
+    source,
+    archiver,
+    failures,
+    output,
+    logger: shared.logger,
+    [Symbol.dispose]: () => output[Symbol.dispose](),
+  }
 }
 
 void suite('TopicArchiver', () => {
@@ -154,6 +162,40 @@ void suite('TopicArchiver', () => {
       const text = (gzip ? gunzipSync(bytes) : bytes).toString()
       assert.ok(text === `${bodies.join('\n')}\n`)
       assert.equal(bench.source.finished.length, bodies.length)
+    }
+  })
+
+  void test('JSON on several lines becomes one line, and any other body keeps its bytes', async (t) => {
+    using bench = start()
+    const warn = t.mock.method(bench.logger, 'warn')
+    bench.source.send('{\r\n "n": 9007199254740993,\n "s": "a\\nü"\n}\n', '\n[1,\n2]', '{}\n')
+    await until('the first is finished', () => bench.source.finished.length > 0)
+    assert.equal(warn.mock.callCount(), 0)
+    const others = ['[INFO] a\n[INFO] b', '{}\n{}', '{"s":"a\nb"}', 'a\nb']
+    bench.source.send(...others)
+    await bench.archiver.close()
+    const json = ['{   "n": 9007199254740993,  "s": "a\\nü" } ', ' [1, 2]', '{}\n']
+    assert.equal(
+      readFileSync(bench.output.at('out'), 'utf8'),
+      `${[...json, ...others].join('\n')}\n`,
+    )
+    assert.equal(warn.mock.callCount(), 1)
+  })
+
+  void test('a file is private in a folder like /tmp, and follows the umask elsewhere', async (t) => {
+    const umask = process.umask(0o022)
+    t.after(() => process.umask(umask))
+    for (const [folderMode, work, expected] of [
+      [0o1777, '.', 0o600],
+      [0o1777, 'work', 0o600],
+      [0o777, '.', 0o644],
+      [0o755, 'work', 0o644],
+    ] as const) {
+      using bench = start({ work })
+      chmodSync(bench.output.path, folderMode)
+      bench.source.send('one')
+      await bench.archiver.close()
+      assert.equal(statSync(bench.output.at('out')).mode & 0o777, expected)
     }
   })
 
