@@ -13,7 +13,11 @@ export function withoutDefault<T>(option: Option<T>): Option<T | undefined> {
 export function optionalText(
   spec: Pick<Option<string>, 'flag' | 'doc'> & { readonly group?: string },
 ): Option<string | undefined> {
-  const check = (value: string): string | undefined =>
-    value === '' ? 'must not be empty' : undefined
-  return withoutDefault(text({ ...spec, default: '', check }))
+  return withoutDefault(
+    text({
+      ...spec,
+      default: '',
+      check: (value) => (value === '' ? 'must not be empty' : undefined),
+    }),
+  )
 }
