@@ -80,10 +80,22 @@ type FoundJob[T any] struct {
 
 // Find looks up the latest job with an id. It returns [ErrNotFound] only if every node was asked,
 // and none knows the job. For a job that may still be in the outbox, use [Queue.FindTx].
+// Where [ResultOf] refuses an id, Find does too.
 func (q *Queue[T]) Find(ctx context.Context, id string) (*FoundJob[T], error) {
 	if err := q.checkByID(ctx, id); err != nil {
 		return nil, err
 	}
+	if err := q.checkKnownDirect(id, "FindTx"); err != nil {
+		return nil, err
+	}
+	view, err := q.viewOf(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return foundJob[T](view), nil
+}
+
+func (q *Queue[T]) viewOf(ctx context.Context, id string) (*jobView, error) {
 	call := q.newCall("find", id)
 	call.MaxBytes = wholeBody
 	found, err := q.askByID(ctx, call)
@@ -93,7 +105,7 @@ func (q *Queue[T]) Find(ctx context.Context, id string) (*FoundJob[T], error) {
 	if found.Job == nil {
 		return nil, ErrNotFound
 	}
-	return foundJob[T](found.Job), nil
+	return found.Job, nil
 }
 
 func foundJob[T any](view *jobView) *FoundJob[T] {

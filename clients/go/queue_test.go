@@ -1,6 +1,7 @@
 package tsq_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -135,6 +136,7 @@ func TestALargeIntegerStaysExact(t *testing.T) {
 }
 
 type pgxTx struct {
+	setAside   pgxRow
 	statements []string
 	rows       pgxRow
 }
@@ -146,7 +148,12 @@ func (row pgxRow) Scan(dest ...any) error {
 	return nil
 }
 
-func (tx *pgxTx) QueryRow(context.Context, string, ...any) pgxRow { return tx.rows }
+func (tx *pgxTx) QueryRow(_ context.Context, query string, _ ...any) pgxRow {
+	if strings.Contains(query, `_failed"`) {
+		return cmp.Or(tx.setAside, "[]")
+	}
+	return tx.rows
+}
 
 func (tx *pgxTx) Exec(_ context.Context, statement string, _ ...any) (struct{}, error) {
 	tx.statements = append(tx.statements, statement)
@@ -188,6 +195,31 @@ func TestAQueueThatNamesItsOutboxWaitsWithoutItOnlyForItsOwnJobs(t *testing.T) {
 	says(t, err, "call ResultOfTx")
 	says(t, other.Watch(background, "a", stop), "call WatchTx")
 	equal(t, s.queue.Watch(background, "a", stop), nil)
+}
+
+func TestNoCallAnswersWithTheEarlierJobForOneThatWasSetAside(t *testing.T) {
+	options := &tsq.QueueOptions{KeepResults: true, OutboxTable: "tsq.outbox"}
+	s, stop := newStage(t, options), func(*tsq.FoundJob[int]) bool { return false }
+	must(s.queue.Add(background, 1, &tsq.AddOptions{ID: "a"}))
+	added := must(s.queue.Find(background, "a")).Added
+	setAside := func(data int, failed time.Time) tsq.Tx {
+		row := fmt.Sprintf(`[{"key":null,"body":"%d","reason":"ID_TAKEN","failed":%q}]`, data, failed.Format(time.RFC3339Nano))
+		return tsq.Pgx(&pgxTx{rows: "[]", setAside: pgxRow(row)})
+	}
+	tx := setAside(2, added.Add(-100*time.Millisecond))
+	_, found := s.queue.FindTx(background, tx, "a")
+	_, result := tsq.ResultOfTx[int](background, s.queue, tx, "a")
+	for _, err := range []error{found, result, s.queue.WatchTx(background, tx, "a", stop)} {
+		says(t, err, "set it aside")
+		equal(t, errors.Is(err, tsq.ErrNotFound), true)
+	}
+	_, err := tsq.NewQueue[int](s.client, "q", options).Find(background, "a")
+	says(t, err, "call FindTx")
+	// The same job was added again, or a later one has the id.
+	for _, tx := range []tsq.Tx{setAside(1, added), setAside(2, added.Add(-time.Minute))} {
+		equal(t, *must(s.queue.FindTx(background, tx, "a")).Data, 1)
+		equal(t, s.queue.WatchTx(background, tx, "a", stop), nil)
+	}
 }
 
 func TestAnOversizedRowIsRefusedBeforeItIsWritten(t *testing.T) {

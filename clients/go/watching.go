@@ -57,7 +57,7 @@ func ResultOf[R, T any](ctx context.Context, q *Queue[T], id string) (result R, 
 	if err := q.checkByID(ctx, id); err != nil {
 		return result, err
 	}
-	if err := q.checkWait(id, "ResultOfTx"); err != nil {
+	if err := q.checkKnownDirect(id, "ResultOfTx"); err != nil {
 		return result, err
 	}
 	return awaitResult[R](ctx, q, id)
@@ -72,15 +72,15 @@ func (q *Queue[T]) checkNotInOutbox(id, instead string) error {
 	return fmt.Errorf("tsq: job %q was added in a transaction; call %s, which covers the outbox too", id, instead)
 }
 
-// checkWait refuses a wait that cannot read the outbox, unless the job is known not to be there.
-func (q *Queue[T]) checkWait(id, instead string) error {
+// checkKnownDirect refuses a call that cannot read the outbox, unless the job is known not to be there.
+func (q *Queue[T]) checkKnownDirect(id, instead string) error {
 	if err := q.checkNotInOutbox(id, instead); err != nil || q.directIDs == nil || q.directIDs.has(id) {
 		return err
 	}
 	return fmt.Errorf("tsq: another process may have job %q in the outbox; call %s, which covers the outbox too", id, instead)
 }
 
-// noteDirectAdds remembers the jobs that nsqd has stored, for checkWait.
+// noteDirectAdds remembers the jobs that nsqd has stored, for checkKnownDirect.
 func (q *Queue[T]) noteDirectAdds(jobs ...*outgoing) {
 	for _, job := range jobs {
 		if q.directIDs != nil && (job.status == StatusAdded || job.status == StatusReplaced) {
@@ -128,7 +128,7 @@ func (q *Queue[T]) Watch(ctx context.Context, id string, visit func(*FoundJob[T]
 	if err := q.checkByID(ctx, id); err != nil {
 		return err
 	}
-	if err := q.checkWait(id, "WatchTx"); err != nil {
+	if err := q.checkKnownDirect(id, "WatchTx"); err != nil {
 		return err
 	}
 	return q.watch(ctx, id, visit)

@@ -89,6 +89,33 @@ test('a row whose id is taken is set aside, and holds up no other', { skip }, as
   assert.deepEqual(rows, [{ body: '"other"', code: 'ID_TAKEN' }])
 })
 
+test('no call answers with the earlier job for one that was set aside', { skip }, async (t) => {
+  const table = 'tsq.aside'
+  const { broker, db, transaction, within, relay } = await setUp(t, table)
+  const options = { connection: broker, keepResults: true, outbox: { db, table } }
+  await using queue = new Queue<{ month: string }>('exports', options)
+  queue.work(({ data }) => data.month)
+  const id = 'export'
+  await queue.add({ month: 'January' }, { id })
+  assert.equal(await queue.result(id), 'January')
+  await within('COMMIT', () => queue.add({ month: 'February' }, { id, transaction }))
+  const setAside = { reason: 'not_found', message: /set it aside.*ID_TAKEN/ }
+  await Promise.all([assert.rejects(queue.result(id), setAside), relay()])
+  const calls = [() => queue.result(id), () => queue.find(id), () => queue.watch(id).next()]
+  for (const call of calls) await assert.rejects(call, setAside)
+
+  await db.query(`CREATE ROLE shop; GRANT USAGE ON SCHEMA tsq TO shop;
+    GRANT SELECT, INSERT ON ${table} TO shop; SET ROLE shop`)
+  for (const call of calls) await assert.rejects(call, /needs SELECT on tsq.aside_failed/)
+  await db.query(`RESET ROLE; GRANT SELECT ON ${table}_failed TO shop; SET ROLE shop`)
+
+  await queue.add({ month: 'February' }, { id, reuseId: true })
+  assert.equal(await queue.result(id), 'February')
+  await broker.advance(DAY_MS)
+  await queue.add({ month: 'March' }, { id })
+  assert.deepEqual([await queue.result(id), (await queue.find(id))?.state], ['March', 'finished'])
+})
+
 test(
   'jobs in the outbox are updated and promoted, and keep their other options',
   { skip },

@@ -222,6 +222,21 @@ def test_the_coroutines_of_a_failed_task_end_before_its_retry(site, flags, proce
     assert len(set(worker.printed(r"fanning out in (\d+)", 2))) == processes
 
 
+def test_a_task_that_the_relay_has_set_aside_has_failed(site, postgres, outbox_table):
+    site.use_postgres(postgres)
+    site.options |= {"keep_results": True, "outbox_table": outbox_table}
+    site.run("""
+        import pytest, tsq
+        results = [job_options(echo, id="a").enqueue(month) for month in ("January", "February")]
+        with pytest.raises(tsq.ResultError, match="set it aside"):
+            backend.queue().result("a", timeout=20)
+        results[1].refresh()
+        assert results[1].status == "FAILED" and "ID_TAKEN" in results[1].errors[0].traceback
+        assert backend.get_result("a").args == ["February"]
+        assert backend.queue().cancel("a") is True
+    """)
+
+
 def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox_table):
     site.use_postgres(postgres)
     site.options["outbox_table"] = outbox_table

@@ -11,7 +11,7 @@ from psycopg.conninfo import conninfo_to_dict
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from support import reaches, until, working
 
-from tsq import AsyncQueue, Client, NewJob, Queue, RefusedError
+from tsq import AsyncQueue, Client, NewJob, Queue, RefusedError, ResultError
 
 DATA = {"text": "%s :rows $1 ' \0 ü"}
 
@@ -58,9 +58,10 @@ def test_a_job_is_added_only_if_its_transaction_commits(postgres, outbox_table, 
 
     for end in added:
         asyncio.run(add(end))
+    published = Queue(topic, url)
     for job in added["commit"]:
-        assert (job.status, reaches(queue, job.id, "waiting").data) == ("outbox", DATA)
-    assert [queue.find(job.id) for job in added["rollback"]] == [None] * 6
+        assert (job.status, reaches(published, job.id, "waiting").data) == ("outbox", DATA)
+    assert [published.find(job.id) for job in added["rollback"]] == [None] * 6
 
     with psycopg.connect(postgres) as db:
         jobs = [
@@ -78,10 +79,10 @@ def test_a_job_is_added_only_if_its_transaction_commits(postgres, outbox_table, 
         )
         row = queue.find("a", transaction=db)
         assert (row.state, row.data, row.key, row.name) == ("outbox", 2, "k", "n")
-    found = reaches(queue, "a", "delayed")
+    found = reaches(published, "a", "delayed")
     assert (found.data, found.key, found.name) == (2, "k", "n")
     assert abs((found.due - row.due).total_seconds()) < 60
-    until(lambda: [queue.find(id) for id in cancelled] == [None, None])
+    until(lambda: [published.find(id) for id in cancelled] == [None, None])
 
 
 def test_reuse_id_passes_through_the_outbox(postgres, outbox_table, topic, url):
@@ -91,7 +92,35 @@ def test_reuse_id_passes_through_the_outbox(postgres, outbox_table, topic, url):
         reaches(queue, "a", "finished")
     with psycopg.connect(postgres) as db:
         queue.add("second", id="a", reuse_id=True, transaction=db)
-    assert reaches(queue, "a", "waiting").data == "second"
+    assert reaches(Queue(topic, url), "a", "waiting").data == "second"
+
+
+def test_no_call_answers_with_the_earlier_job_for_one_that_was_set_aside(
+    postgres, outbox_table, topic, url
+):
+    queue = Queue(topic, url, keep_results=True, outbox_table=outbox_table)
+    with psycopg.connect(postgres, autocommit=True) as db, working(queue, lambda job: job.data):
+        assert queue.result(queue.add("January", id="a").id) == "January"
+        queue.add("February", id="a", transaction=db)
+        calls = queue.result, queue.find, lambda id, **given: next(queue.watch(id, **given))
+        for call in calls:
+            with pytest.raises(ResultError, match=r"set it aside.*ID_TAKEN"):
+                call("a", transaction=db)
+            with pytest.raises(ValueError, match="pass a connection"):
+                call("a")
+
+        db.execute(f"CREATE ROLE {topic}; GRANT USAGE ON SCHEMA {topic} TO {topic}")
+        db.execute(f"GRANT SELECT, INSERT ON {outbox_table} TO {topic}; SET ROLE {topic}")
+        for call in calls:
+            with pytest.raises(psycopg.errors.InsufficientPrivilege, match="needs SELECT on"):
+                call("a", transaction=db)
+        db.execute("RESET ROLE")
+
+        queue.add("February", id="a", reuse_id=True, transaction=db)
+        assert queue.result("a", transaction=db) == "February"
+        db.execute(f"UPDATE {outbox_table}_failed SET failed_at = failed_at - interval '1 minute'")
+        queue.add("March", id="a", reuse_id=True, transaction=db)
+        assert queue.result("a", transaction=db) == "March"
 
 
 def test_a_missing_table_names_the_option(postgres, topic, url, caplog):

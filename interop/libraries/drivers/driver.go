@@ -225,7 +225,10 @@ func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c c
 		return results, err
 	case "addInTransaction":
 		var tx statements
-		_, err := queue.AddTx(ctx, &tx, c.data(), c.options())
+		// A queue that uses the outbox needs a connection for its other calls, and there is none.
+		options := queueOptions()
+		options.OutboxTable = config.OutboxTable
+		_, err := tsq.NewQueue[any](client, config.Topic, options).AddTx(ctx, &tx, c.data(), c.options())
 		return tx, err
 	case "cancel":
 		return queue.Cancel(ctx, c.ID)
@@ -378,6 +381,7 @@ func work(ctx context.Context, queue *tsq.Queue[testJob]) error {
 
 func queueOptions() *tsq.QueueOptions {
 	options := config.QueueOptions
+	options.OutboxTable = ""
 	if config.Schedules != nil {
 		options.Schedules = map[string]tsq.Schedule{}
 	}

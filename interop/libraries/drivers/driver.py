@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Any
 
 from series import measure
@@ -56,17 +57,18 @@ schedules = {
 postponed: set[str] = set()
 is_async = language == "asyncio"
 client: Any = (tsq.AsyncClient if is_async else tsq.Client)(**connection)
-queue: Any = (tsq.AsyncQueue if is_async else tsq.Queue)(
+new_queue: Any = partial(
+    tsq.AsyncQueue if is_async else tsq.Queue,
     topic,
     retry=config.get("retry"),
     order_by=config.get("orderBy"),
     keep_results=config.get("keepResults"),
     settings=config.get("settings"),
     schedules=schedules if "schedules" in config else None,
-    outbox_table=config.get("outboxTable"),
     **({"attempts": config["attempts"]} if "attempts" in config else {}),
     **connection,
 )
+queue = new_queue()
 
 
 def result_of(call: Any) -> Any:
@@ -227,7 +229,9 @@ def perform(call: str, **given: Any) -> object:
     if call == "add":
         return describe(result_of(queue.add(**given)), given)
     if call == "addInTransaction":
-        result_of(queue.add(**given, transaction=(cursor := RecordingCursor())))
+        # A queue that uses the outbox needs a connection for its other calls, and there is none.
+        writer = new_queue(outbox_table=config.get("outboxTable"))
+        result_of(writer.add(**given, transaction=(cursor := RecordingCursor())))
         return cursor.statements
     if call == "addBulk":
         results = result_of(queue.add_bulk(tsq.NewJob(**with_times(one)) for one in given["jobs"]))

@@ -125,6 +125,8 @@ async function setupOn(site: Site, topic: string, quiet: Setup['quiet']): Promis
         producer: { authSecret: secrets.app },
       })
       await until('an empty outbox', async () => (await rowCount(site, topic)) === 0, PATIENT)
+      // The oracle's table keeps no rows that were set aside.
+      await db.query(`DELETE FROM ${topic}_failed`)
       return 0
     },
   }

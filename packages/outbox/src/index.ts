@@ -1,6 +1,6 @@
 // What applications use. Importing it loads no database driver.
 
-export { type JobRow, type JobWrite, OutboxJobs } from './jobs.ts'
+export { type JobRow, type JobWrite, OutboxJobs, type SetAsideRow } from './jobs.ts'
 export { Outbox } from './outbox.ts'
 export type { OutboxMessageOptions, OutboxOptions } from './outbox.ts'
 export { startOutboxRelay } from './relay/start-relay.ts'

@@ -35,6 +35,16 @@ export interface JobRow {
   readonly seq: string
 }
 
+/** A job that the relay has moved to the table of failed rows. */
+export interface SetAsideRow {
+  readonly key: string | null
+  readonly name: string | null
+  readonly body: string | null
+  readonly reason: string
+  /** By the database's clock. */
+  readonly failedMs: number
+}
+
 interface Stored {
   readonly id: string
   readonly key: string | null
@@ -131,6 +141,21 @@ export class OutboxJobs {
       })
     }
     return jobs
+  }
+
+  /** The latest job with this id that was set aside. Rows move here from the outbox, so read that first. */
+  async readSetAside(id: string): Promise<SetAsideRow | undefined> {
+    const table = `${this.#table}_failed`
+    const text = `SELECT key, headers ->> 'name' AS name, body, reason,
+        (extract(epoch FROM failed_at) * 1000)::float8 AS "failedMs"
+      FROM ${quoted(table)}
+      WHERE topic = $1::text AND id = $2::text AND headers -> '##cancel' IS NULL ORDER BY seq DESC LIMIT 1`
+    try {
+      return rowsIn(await this.#db.query(text, [this.#topic, id]))[0] as SetAsideRow | undefined
+    } catch (cause) {
+      const problem = `cannot tell whether job ${id} was set aside, which needs SELECT on ${table}`
+      throw new Error(`${problem}: ${(cause as Error).message}`, { cause })
+    }
   }
 }
 

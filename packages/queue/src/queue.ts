@@ -70,6 +70,7 @@ import type {
   ScheduleResult,
   UnscheduleResult,
 } from './schedule-types.ts'
+import { checkNotSetAside } from './set-aside.ts'
 import type {
   DropResult,
   JobChanges,
@@ -199,6 +200,11 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
       connector: this.#connector,
       afterEarlierCalls: (id) => this.#inOrder('read', [`id ${id}`], () => Promise.resolve()),
       isInOutbox: rows && (async (id) => (await rows.read([id])).has(id)),
+      checkNotSetAside: async (id) => {
+        const row = await rows?.readSetAside(id)
+        const job = row && (await findJob(this.#connector, id)).job
+        if (row && job) checkNotSetAside(name, row, job)
+      },
     })
     this.#releaseClock = this.#connector.broker?.clock?.waitFor?.({
       name: `queue ${name}`,
@@ -360,6 +366,8 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
    * Looks up the latest job with an id. Resolves to undefined if it was never added, or has ended and
    * has no record; see `keepFinished` and {@link recordsSince}. Rejects while a node that may have
    * the job is away.
+   *
+   * @throws {JobResultError} if the outbox's relay has set the job aside, and nsqd has an earlier one.
    */
   async find(id: string): Promise<FoundJob<Input, Result> | undefined> {
     checkText('id', id)
@@ -375,8 +383,12 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
   /** Resolves to the job if it is a row in the outbox, and otherwise to nsqd's answer. */
   async #findBesideOutbox(id: string): Promise<JobAnswer | FoundJob> {
     const row = (await this.#outbox!.read([id])).get(id)
-    if (row === undefined) return findJob(this.#connector, id)
-    if (row.isCancelled) return this.#despiteCancellation(id)
+    if (row === undefined || row.isCancelled) {
+      const answer = await (row ? this.#despiteCancellation(id) : findJob(this.#connector, id))
+      const setAside = answer.job && (await this.#outbox!.readSetAside(id))
+      if (setAside) checkNotSetAside(this.name, setAside, answer.job)
+      return answer
+    }
     const family = familyInRow(row)
     const data = dataOf((family ?? row).body)
     const children = family && { children: { total: family.children.length, ended: 0 } }

@@ -42,7 +42,7 @@ export type NoResultReason =
   | 'no_result'
   | 'timeout'
 
-/** `ERR_JOB_RESULT`: `result()` has no result to give, or `watch()` has found no job. */
+/** `ERR_JOB_RESULT`: `result()` has no result to give, `watch()` has found no job, or `find()` one that was set aside. */
 export class JobResultError extends Error {
   override readonly name = 'JobResultError'
   readonly code = 'ERR_JOB_RESULT'

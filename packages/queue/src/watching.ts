@@ -26,6 +26,8 @@ export interface WatchingHost {
   afterEarlierCalls(id: string): Promise<void>
   /** Undefined without an outbox. */
   readonly isInOutbox: ((id: string) => Promise<boolean>) | undefined
+  /** Rejects if nsqd would answer for an earlier job than one that the relay has set aside. */
+  checkNotSetAside(id: string): Promise<void>
 }
 
 export class Watching {
@@ -116,7 +118,10 @@ export class Watching {
     const { topic, channel } = connector
     const { id, signal, onChange } = wait
     await this.#host.afterEarlierCalls(id)
-    if (this.#host.isInOutbox !== undefined) await this.#outlastOutbox(wait)
+    if (this.#host.isInOutbox !== undefined) {
+      await this.#outlastOutbox(wait)
+      await this.#host.checkNotSetAside(id)
+    }
     const steps: FollowSteps = {
       async follow(watch, options) {
         const { caller } = connector.clients ?? (await connector.ready())

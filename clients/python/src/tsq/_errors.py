@@ -64,6 +64,8 @@ class ResultError(TsqError):
 
     job: FoundJob | None = None
     """The job as it has ended, without its data."""
+    _set_aside: FoundJob | None = None
+    """The job's row, if the outbox's relay has set that aside."""
 
     def __init__(self, id: str, reason: str, detail: str) -> None:
         super().__init__("NO_RESULT", detail)

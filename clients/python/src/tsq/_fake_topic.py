@@ -247,6 +247,8 @@ class FakeTopic:
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
         return await find(self, waiter, id)
 
+    latest = find
+
     def follow(self, id: str, kind: str, transaction: object) -> Updates:
         entry = self._by_id.get(id)
         if entry is None and self._keeps_records():

@@ -22,6 +22,8 @@ from ._http.waiting import AsyncWaiter, Waiter, run_blocking
 from ._models import Duration, Encoder, Json, Retry
 from ._runtime import warn_once
 
+_READ_OUTBOX = "pass a connection as transaction=, so that the call reads the outbox too"
+
 
 class _Methods:
     _channel: QueueChannel
@@ -47,13 +49,22 @@ class _Methods:
         return Changes(self._follow(id, "changes", transaction), id)
 
     def _follow(self, id: str, kind: str, transaction: object) -> Updates:
-        # Until the relay has taken the job, nsqd would answer for an earlier one with its id.
-        advice = "pass a connection as transaction=, so that the wait reads the outbox too"
-        if transaction is None and id in self._outbox_ids:
-            raise ValueError(f"job {id!r} was added in a transaction; {advice}")
-        if transaction is None and self._direct_ids is not None and id not in self._direct_ids:
-            raise ValueError(f"another process may have job {id!r} in the outbox; {advice}")
+        if transaction is None:
+            self._check_not_in_outbox(id, _READ_OUTBOX)
         return self._jobs.follow(id, kind, transaction)
+
+    async def _find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
+        id = id_of(id)
+        if transaction is None:
+            self._check_not_in_outbox(id, _READ_OUTBOX)
+        return await self._jobs.find(waiter, id, transaction)
+
+    def _check_not_in_outbox(self, id: str, advice: str) -> None:
+        """nsqd does not know the outbox's rows, and would take an earlier job for the latest."""
+        if id in self._outbox_ids:
+            raise ValueError(f"job {id!r} was added in a transaction; {advice}")
+        if self._direct_ids is not None and id not in self._direct_ids:
+            raise ValueError(f"another process may have job {id!r} in the outbox; {advice}")
 
     async def _update(self, waiter: Waiter, id: str, data: object, options: Json) -> Outcome:
         body = None if data is ... else encode_data(data, "data", self._encoder)

@@ -106,7 +106,7 @@ class _BaseQueue:
             version: A program changes nothing that one with a higher version has declared.
             outbox_table: The table of `tsq outbox create`, for jobs in a transaction;
                 `tsq_outbox` by default. Give it in every process of a queue that uses the outbox,
-                so that `result` and `watch` never answer for an earlier job with the same id.
+                so that no call answers for an earlier job with the same id.
         """
         check_name(name, "name", "mail")
         check_name(channel, "channel", "workers")
@@ -382,8 +382,12 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
         """Look a job up. Returns None only if every node was asked, and none knows it.
 
         A job that is still in the outbox is found only with a `transaction`, as `add` takes it.
+        Where `result` needs that argument, this needs it too.
+
+        Raises:
+            ResultError: The outbox's relay has set the job aside, and nsqd has an earlier one.
         """
-        return run_blocking(self._jobs.find(Waiter(), id_of(id), transaction))
+        return run_blocking(self._find(Waiter(), id, transaction))
 
     @overload
     def cancel(self, id: str) -> bool: ...
@@ -516,7 +520,7 @@ class AsyncQueue[Data = Any](_BaseQueue, AsyncClosing, AsyncJobMethods[Data], As
 
     async def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
         """Look a job up. See `Queue.find`."""
-        return await self._jobs.find(AsyncWaiter(), id_of(id), transaction)
+        return await self._find(AsyncWaiter(), id, transaction)
 
     @overload
     async def cancel(self, id: str) -> bool: ...

@@ -151,6 +151,15 @@ class Jobs:
         return status
 
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
+        found = await self.latest(waiter, id, transaction)
+        if found is None or found.state == "outbox" or transaction is None:
+            return found
+        if set_aside := await self.outbox.find_set_aside(waiter, transaction, id):
+            set_aside.check(found)
+        return found
+
+    async def latest(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
+        """Like `find`, but without regard to the jobs that were set aside."""
         # A row is deleted only after nsqd has its job, so in this order a job cannot be missed.
         row = None if transaction is None else await self.outbox.find(waiter, transaction, id)
         if row is not None and row.state == "outbox":
@@ -185,8 +194,16 @@ class Jobs:
         return EachNode(nodes, ask, waiter, self._transport.request_timeout)
 
     def follow(self, id: str, kind: str, transaction: object) -> Updates:
-        in_outbox = None if transaction is None else partial(self.outbox.has_job, id, transaction)
+        in_outbox = None if transaction is None else partial(self._is_in_outbox, id, transaction)
         return NodeUpdates(self, self._channel, {"id": id, "for": kind}, in_outbox)
+
+    async def _is_in_outbox(self, id: str, transaction: object, waiter: Waiter) -> bool:
+        """Raises if nsqd would answer for an earlier job than one that the relay has set aside."""
+        if await self.outbox.has_job(id, transaction, waiter):
+            return True
+        if set_aside := await self.outbox.find_set_aside(waiter, transaction, id):
+            set_aside.check(await operations.find(self, waiter, id))
+        return False
 
     async def locate(self, waiter: Waiter, find: Json) -> tuple[Node, bool]:
         """Where to watch a job, and whether that node answers only for itself."""

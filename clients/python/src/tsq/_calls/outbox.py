@@ -10,10 +10,11 @@ from contextlib import closing, suppress
 from datetime import UTC, datetime
 from typing import Any
 
+from .._errors import ResultError
 from .._found import ChildCounts, FoundJob
 from .._http.waiting import AsyncWaiter, Waiter
 from .._models import Json, encode_json
-from .._runtime import log
+from .._runtime import log, printable
 from .children import family_in
 from .outgoing import Outgoing
 
@@ -40,10 +41,46 @@ _SELECT = """SELECT CAST(coalesce(json_agg(json_build_object('key', key, 'body',
 FROM {table}, CAST(CAST({parameter} AS text) AS json) AS job
 WHERE topic = job ->> 'topic' AND id = job ->> 'id'"""
 
+_SELECT_SET_ASIDE = """SELECT CAST((SELECT json_build_object('key', key, 'body', body,
+  'headers', headers, 'due', NULL, 'reason', reason, 'failed', extract(epoch FROM failed_at))
+FROM {failed}, CAST(CAST({parameter} AS text) AS json) AS job
+WHERE topic = job ->> 'topic' AND id = job ->> 'id' AND headers -> '##cancel' IS NULL
+ORDER BY seq DESC LIMIT 1) AS text) AS found"""
+
 _HAS_WRITTEN = """SELECT txid_current_if_assigned() IS NOT NULL AS found
 WHERE CAST({parameter} AS text) IS NOT NULL"""
 
 _UNDEFINED_TABLE = "42P01"
+_CLOCK_SKEW_SECONDS = 1
+"""How far the clock that dates a job may be ahead of the database's."""
+
+
+class SetAside:
+    """A job that the relay has moved to the table of failed rows, and nsqd has never received."""
+
+    def __init__(self, id: str, row: Json) -> None:
+        self._job = _job_of(id, row, row["headers"] or {})
+        self._reason = printable(row["reason"])
+        self._failed: float = row["failed"]
+
+    def check(self, found: FoundJob | None) -> None:
+        """Raise unless nsqd's job is this one, or was added after this one was set aside."""
+        content = _content_of(self._job)
+        if found is None or (content is not None and content == _content_of(found)):
+            return
+        if found.added and found.added.timestamp() > self._failed + _CLOCK_SKEW_SECONDS:
+            return
+        detail = f'the relay has set it aside (see "tsq outbox status"): {self._reason}'
+        error = ResultError(self._job.id, "not_found", detail)
+        error._set_aside = self._job
+        raise error
+
+
+def _content_of(job: FoundJob) -> str | None:
+    """None if not all of it is known."""
+    if job.data is None or job.children is not None:
+        return None
+    return json.dumps([job.data, job.name, job.key], sort_keys=True)
 
 
 class Outbox:
@@ -53,6 +90,7 @@ class Outbox:
             raise ValueError(f"outbox_table must be {rule}, not {table!r}")
         self._topic = topic
         self._table = ".".join(f'"{part}"' for part in table.split("."))
+        self._failed = f'{self._table[:-1]}_failed"'
 
     async def write(self, waiter: Waiter, transaction: object, jobs: list[Outgoing]) -> None:
         """An invalid job is refused before any SQL runs, so the transaction stays usable."""
@@ -95,6 +133,17 @@ class Outbox:
             ):
                 found = _job_of(id, row, headers)
         return found
+
+    async def find_set_aside(self, waiter: Waiter, transaction: object, id: str) -> SetAside | None:
+        """The latest such job with this id. Rows move here from the outbox, so read that first."""
+        job = encode_json({"topic": self._topic, "id": id})
+        try:
+            result = await self._send(waiter, transaction, _SELECT_SET_ASIDE, job)
+        except Exception as error:
+            error.add_note(f"tsq needs SELECT on {self._failed}, to see jobs that were set aside")
+            raise
+        text = result["found"] if isinstance(result, dict) else result[0]
+        return None if text is None else SetAside(id, json.loads(text))
 
     async def has_job(self, id: str, transaction: object, waiter: Waiter) -> bool:
         """For a caller that waits until the relay has taken the job."""
@@ -150,7 +199,7 @@ class Outbox:
             )
 
         def text(parameter: str) -> str:
-            return statement.format(table=self._table, parameter=parameter)
+            return statement.format(table=self._table, failed=self._failed, parameter=parameter)
 
         packages = {base.__module__.partition(".")[0] for base in type(transaction).__mro__}
         if others := packages & _OTHER_DRIVERS:

@@ -38,7 +38,8 @@ class OutboxQueue(HeldChanges):
     def __init__(self, database: str, **arguments: Any) -> None:
         super().__init__(**arguments)
         self._database = database
-        self._outbox_ids = deque(maxlen=0)  # Each of its calls reads the outbox itself.
+        # Each of its calls reads the outbox itself.
+        self._outbox_ids, self._direct_ids = deque(maxlen=0), None
 
     def add_bulk(
         self, jobs: Iterable[NewJob], *, transaction: object = None, **options: Any
@@ -69,7 +70,7 @@ class OutboxQueue(HeldChanges):
         if databases := faked_transactions(self._database):
             return cancel_after_commit(databases, self, id, super().cancel) and "outbox"
         try:
-            job = self.find(id)
+            job = run_blocking(self._jobs.latest(Waiter(), id_of(id), connections[self._database]))
         except UnavailableError:
             if not self._is_in_transaction():
                 raise

@@ -24,7 +24,15 @@ _CLASS_OF_ERROR = re.compile(r"([A-Za-z_][\w.]*)(?::|$)")
 
 def read_result(alias: str, queues: dict[str, Queue], id: str) -> Any:
     """An id does not name its queue, so each of those that keep results is asked."""
-    found = {name: job for name, queue in queues.items() if (job := queue.find(id)) is not None}
+    found: dict[str, FoundJob] = {}
+    set_aside = None
+    for name, queue in queues.items():
+        try:
+            job = queue.find(id)
+        except ResultError as error:
+            job, set_aside = error._set_aside, error
+        if job is not None:
+            found[name] = job
     if not found:
         where = f"the queues that keep results ({', '.join(queues)})"
         raise exceptions.TaskResultDoesNotExist(f"no task has the id {id!r} in {where}")
@@ -39,6 +47,10 @@ def read_result(alias: str, queues: dict[str, Queue], id: str) -> Any:
         raise exceptions.TaskResultDoesNotExist(problem) from None
     data = job.data if isinstance(job.data, dict) else {}
     result = new_result(task, id, data.get("args") or [], data.get("kwargs") or {}, alias)
+    if set_aside is not None:
+        failure = base.TaskError(exception_class_path=_RESULT_ERROR, traceback=str(set_aside))
+        update(result, status=base.TaskResultStatus.FAILED, errors=[failure])
+        return result
     started = _local(job.started)
     # Django counts attempts by this list, but nsqd does not record the earlier workers.
     workers = ["unknown"] * (job.attempts or 0)

@@ -24,6 +24,8 @@ export class MemoryTable {
   }
 
   execute(text: string, values: unknown[]): unknown {
+    // It keeps no rows that were set aside, as if an operator dropped each at once.
+    if (text.includes('_failed"')) return []
     if (text.startsWith('SELECT')) return this.#select(values)
     if (!text.includes('RETURNING')) return this.#insert(values)
     // A replacement, on the condition that the row that was read still decides.
