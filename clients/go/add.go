@@ -74,7 +74,10 @@ func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added,
 	if err != nil {
 		return Added{}, err
 	}
-	if err = q.checkKeys(ctx, job); err == nil {
+	if err = q.checkNotOvertaking(ctx, "AddTx", job); err == nil {
+		err = q.checkKeys(ctx, job)
+	}
+	if err == nil {
 		err = q.client.traceSend(ctx, q.topic, []*outgoing{job}, func(ctx context.Context) error {
 			return orTakenIDs(q.addOne(ctx, job), "job", job)
 		})
@@ -97,7 +100,10 @@ func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, erro
 		return nil, err
 	}
 	err = q.client.traceSend(ctx, q.topic, all, func(ctx context.Context) error {
-		err := q.checkKeys(ctx, all...)
+		err := q.checkNotOvertaking(ctx, "AddBulkTx", all...)
+		if err == nil {
+			err = q.checkKeys(ctx, all...)
+		}
 		for rest := all; len(rest) > 0 && err == nil; {
 			count := batchLength(rest)
 			err = q.addSome(ctx, rest[:count], len(all)-len(rest))

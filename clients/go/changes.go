@@ -31,7 +31,7 @@ const (
 
 // Cancel removes a waiting or delayed job. It returns false if there is none, or if a job with this
 // id is still running; [Queue.CancelWithResult] tells which. For a job that may still be in the
-// outbox, use [Queue.CancelTx].
+// outbox, it fails; use [Queue.CancelTx].
 func (q *Queue[T]) Cancel(ctx context.Context, id string) (bool, error) {
 	result, err := q.CancelWithResult(ctx, id)
 	return result == ResultCancelled, err
@@ -42,6 +42,12 @@ func (q *Queue[T]) Cancel(ctx context.Context, id string) (bool, error) {
 //
 // With ResultRunning the run goes on, but a replacement that was waiting for it has been removed.
 func (q *Queue[T]) CancelWithResult(ctx context.Context, id string) (Result, error) {
+	if err := q.checkByID(ctx, id); err != nil {
+		return "", err
+	}
+	if err := q.checkKnownDirect(id, "CancelTx"); err != nil {
+		return "", err
+	}
 	return q.change(ctx, "cancel", id, false)
 }
 

@@ -34,8 +34,8 @@ type QueueOptions struct {
 	// Version is the application's version. A program changes nothing that a higher one has declared.
 	Version int
 	// OutboxTable is the table that [Queue.AddTx] writes to; "tsq_outbox" by default. Give it in every
-	// process of a queue that uses the outbox, so that no call answers for an earlier job with the same
-	// id. [ResultOf], [Queue.Watch] and [Queue.Find] then refuse a job that this queue has not added itself.
+	// process of a queue that uses the outbox, so that the queue refuses the calls without a Tx that
+	// could miss or overtake a row there.
 	OutboxTable string
 }
 

@@ -222,6 +222,29 @@ func TestNoCallAnswersWithTheEarlierJobForOneThatWasSetAside(t *testing.T) {
 	}
 }
 
+func TestADirectCallIsRefusedIfItCouldOvertakeTheOutbox(t *testing.T) {
+	s := newStage(t, &tsq.QueueOptions{OrderBy: "key"})
+	replacing, keyed := tsq.AddOptions{ID: "a", Replace: tsq.ReplaceWaiting}, tsq.AddOptions{Key: "k"}
+	must(s.queue.Add(background, 0, &tsq.AddOptions{ID: "a", Key: "k"}))
+	must(s.queue.AddTx(background, tsq.Pgx(&pgxTx{}), 1, &replacing))
+	named := tsq.NewQueue[int](s.client, "q", &tsq.QueueOptions{OutboxTable: "tsq.outbox"})
+	for _, queue := range []*tsq.Queue[int]{s.queue, named} {
+		for _, options := range []tsq.AddOptions{replacing, keyed} {
+			_, err := queue.Add(background, 2, &options)
+			says(t, err, "call AddTx")
+			_, err = queue.AddBulk(background, []tsq.NewJob[int]{{}, {Options: options}})
+			says(t, err, "call AddBulkTx")
+		}
+		_, err := queue.Cancel(background, "a")
+		says(t, err, "call CancelTx")
+		_, err = queue.Update(background, "a", tsq.Changes[int]{Data: new(2)})
+		says(t, err, "call AddTx")
+	}
+	equal(t, len(s.server.Jobs("q")), 1)
+	must(named.Add(background, 3, &tsq.AddOptions{Key: "k", Delay: time.Hour}))
+	equal(t, must(named.Cancel(background, must(named.Add(background, 4, nil)).ID)), true)
+}
+
 func TestAnOversizedRowIsRefusedBeforeItIsWritten(t *testing.T) {
 	s, tx, large := newStage(t, nil), &pgxTx{}, strings.Repeat("x", 1<<20)
 	_, err := tsq.NewQueue[string](s.client, "q", nil).AddTx(background, tsq.Pgx(tx), large, nil)

@@ -22,6 +22,12 @@ func (r *recentIDs) add(id string, limit int) {
 	r.ids = append(r.ids[max(len(r.ids)+1-limit, 0):], id)
 }
 
+func (r *recentIDs) isEmpty() bool {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	return len(r.ids) == 0
+}
+
 func (r *recentIDs) has(id string) bool {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()

@@ -43,6 +43,9 @@ func (q *Queue[T]) Update(ctx context.Context, id string, changes Changes[T]) (R
 	if err := q.checkByID(ctx, id); err != nil {
 		return "", err
 	}
+	if err := q.checkKnownDirect(id, "AddTx with Replace"); err != nil {
+		return "", err
+	}
 	changed, err := q.encodeChanges(id, changes)
 	if err != nil {
 		return "", err

@@ -159,3 +159,31 @@ def test_a_transaction_does_not_need_nsqd(listener_url, caplog):
         queue.add("x" * 2**20, transaction=cursor)
     assert len(cursor) == 1
     until(lambda: "cannot declare the queue yet" in caplog.text)
+
+
+def test_a_direct_change_is_refused_if_an_older_row_could_undo_it(topic, url):
+    named, writer = Queue(topic, url, outbox_table="tsq.outbox"), Queue(topic, url)
+    writer.add(0, id="a")
+    writer.add(1, id="a", replace=True, transaction=Cursor())
+    for queue in named, writer:
+        replace = partial(queue.add, 2, replace=True)
+        for change in replace, queue.cancel, partial(queue.update, data=2):
+            with pytest.raises(ValueError, match="transaction="):
+                change(id="a")
+    assert Queue(topic, url).find("a").data == 0
+    assert writer.add(2, id="b", replace=True).status == "added"
+    own = named.add(3).id
+    assert named.update(own, data=4) and named.cancel(own)
+
+
+@pytest.mark.parametrize("order_by", ["key", "json:/account"])
+def test_a_direct_add_is_refused_if_it_could_overtake_a_row(topic, url, order_by):
+    writer = Queue(topic, url, order_by=order_by)
+    data, key = {"account": 7}, "k" if order_by == "key" else None
+    writer.add(data, key=key)
+    writer.add(data, key=key, transaction=Cursor())
+    for queue in writer, Queue(topic, url, outbox_table="tsq.outbox"):
+        with pytest.raises(ValueError, match="could overtake a row"):
+            queue.add(data, key=key)
+        assert queue.add(data, key=key, delay=600).status == "added"
+    assert writer.counts().waiting == 1

@@ -212,6 +212,9 @@ class FakeTopic:
         if not uses_keys(self._settings):
             raise useless_key(self._name)
 
+    async def order_by(self, waiter: Waiter) -> str:
+        return str(self._settings.get("order_by") or "off")
+
     async def add(self, waiter: Waiter, jobs: list[Outgoing], transaction: object) -> list[Added]:
         if any(one.key for job in jobs for one in job.family):
             await self.check_key_in_transaction(waiter)

@@ -69,6 +69,7 @@ class _Methods:
     async def _update(self, waiter: Waiter, id: str, data: object, options: Json) -> Outcome:
         body = None if data is ... else encode_data(data, "data", self._encoder)
         changes = operations.Update(id_of(id), body, options)
+        self._check_not_in_outbox(id_of(id), "add it again with replace=True and transaction=")
         outcome, earlier = await operations.update(self._jobs, waiter, changes)
         if not outcome:
             return outcome

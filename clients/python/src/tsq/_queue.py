@@ -56,6 +56,7 @@ _MAX_VERSION = 2**53 - 1
 _init_job = inspect.unwrap(NewJob.__init__)
 """`add` knows its arguments, and saves the cost of explaining a wrong call."""
 
+_USE_OUTBOX = "pass a connection as transaction=, so that the call goes through the outbox too"
 _MAX_OUTBOX_IDS = 1_000
 _MAX_DIRECT_IDS = 10_000
 
@@ -106,7 +107,7 @@ class _BaseQueue:
             version: A program changes nothing that one with a higher version has declared.
             outbox_table: The table of `tsq outbox create`, for jobs in a transaction;
                 `tsq_outbox` by default. Give it in every process of a queue that uses the outbox,
-                so that no call answers for an earlier job with the same id.
+                so that it refuses the calls without a `transaction` that could miss a row there.
         """
         check_name(name, "name", "mail")
         check_name(channel, "channel", "workers")
@@ -187,6 +188,8 @@ class _BaseQueue:
                 advice = "write add_bulk([NewJob(data) for data in items])"
                 raise TypeError(f"each of jobs must be a tsq.NewJob, not {describe(job)}; {advice}")
             checked.append(self._outgoing(job))
+        if transaction is None:
+            await self._check_not_overtaking(waiter, checked)
         with send_span(self._tracing, self.name, [one.headers for one in checked]):
             results = await self._store_jobs(waiter, checked, transaction)
         if transaction is not None:
@@ -201,6 +204,21 @@ class _BaseQueue:
                     advice = "to run it again, write replace=True, or raise Postpone(seconds)"
                     warn_once(f"a job that adds its own id makes only a duplicate; {advice}")
         return results
+
+    async def _check_not_overtaking(self, waiter: Waiter, jobs: list[Outgoing]) -> None:
+        """Without a connection, the queue cannot see the rows that the relay would apply later."""
+        names_outbox = self._direct_ids is not None
+        if not names_outbox and not self._outbox_ids:
+            return
+        for job in jobs:
+            if job.replace and (names_outbox or job.id in self._outbox_ids):
+                problem = f"an older row in the outbox could replace job {job.id!r} again"
+                raise ValueError(f"{problem}; {_USE_OUTBOX}")
+        due = [job for job in jobs if not job.delay]
+        order_by = await self._jobs.order_by(waiter) if due else "off"
+        if order_by != "off" and (order_by != "key" or any(job.key for job in due)):
+            problem = "the job could overtake a row in the outbox with its order_by value"
+            raise ValueError(f"{problem}; {_USE_OUTBOX}")
 
     async def _store_jobs(
         self, waiter: Waiter, jobs: list[Outgoing], transaction: object
@@ -237,6 +255,7 @@ class _BaseQueue:
                 raise ValueError(f"job {id!r} was added in a transaction; {advice}")
             return outcome
         if transaction is None:
+            self._check_not_in_outbox(id, _USE_OUTBOX)
             is_cancelled = await operations.change(self._jobs, waiter, "cancel", id) == "cancelled"
             if not is_cancelled:
                 self._explain_not_cancelled(id)
@@ -406,7 +425,7 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
 
         With a `transaction`, the cancellation is written to the outbox, where it also meets a job
         that the relay has not published yet. The result is then `"outbox"`, since the job may
-        start before the relay applies it.
+        start before the relay applies it. Where `result` needs that argument, this needs it too.
         """
         return run_blocking(self._cancel(Waiter(), id, running, transaction))
 

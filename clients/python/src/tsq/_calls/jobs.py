@@ -47,6 +47,11 @@ class Jobs:
     async def check_key_in_transaction(self, waiter: Waiter) -> None:
         await self._channel.check_key_in_transaction(waiter)
 
+    async def order_by(self, waiter: Waiter) -> str:
+        if not self._channel.settings_in_effect:
+            await self._channel.call(waiter, _chosen_node)  # This declares the queue.
+        return str(self._channel.settings_in_effect.get("order_by", "off"))
+
     async def add(self, waiter: Waiter, jobs: list[Outgoing], transaction: object) -> list[Added]:
         members = jobs
         if any(job.children for job in jobs):
