@@ -212,6 +212,9 @@ class FakeTopic:
         if not uses_keys(self._settings):
             raise useless_key(self._name)
 
+    async def check_size(self, waiter: Waiter, jobs: list[Outgoing]) -> None:
+        """It has no limit, since that of nsqd is a flag."""
+
     async def order_by(self, waiter: Waiter) -> str:
         return str(self._settings.get("order_by") or "off")
 

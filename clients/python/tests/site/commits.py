@@ -210,11 +210,25 @@ def when_pytest_runs_tests():
 
 
 def reports_each_failure():
-    with pytest.raises(tsq.RefusedError), atomic():
-        large, small = echo.enqueue("a" * 1_100_000), echo.enqueue("small")
+    for enqueue in *ENQUEUES, backend.queue().add:
+        with atomic(), pytest.raises(tsq.RefusedError, match="MSG_TOO_BIG"):
+            enqueue("a" * 1_100_000)
+    task, called = job_options(echo, id="taken"), []
+    task.enqueue("first")
+
+    def commit_again():
+        with atomic():
+            called.append(echo.enqueue("from a callback"))
+        called.append("after its commit")
+
+    with pytest.raises(tsq.IdTakenError), atomic():
+        refused, small = task.enqueue("second"), echo.enqueue("small")
         with rolled_back():
             echo.enqueue("dropped")
-    assert is_sent(small) and large.id in log.getvalue() and small.id not in log.getvalue()
+        transaction.on_commit(commit_again)
+        transaction.on_commit(lambda: called.append("last"))
+    assert is_sent(called[0]) and called[1:] == ["after its commit", "last"]
+    assert is_sent(small) and refused.id in log.getvalue() and small.id not in log.getvalue()
     error = tsq.UnavailableError("UNAVAILABLE", "nsqd is down")
     down = mock.patch.object(tsq.Queue, "add", side_effect=error)
     with down as add, pytest.raises(tsq.UnavailableError), atomic():

@@ -47,6 +47,9 @@ class Jobs:
     async def check_key_in_transaction(self, waiter: Waiter) -> None:
         await self._channel.check_key_in_transaction(waiter)
 
+    async def check_size(self, waiter: Waiter, jobs: list[Outgoing]) -> None:
+        await self._size_limit.check(waiter, jobs)
+
     async def order_by(self, waiter: Waiter) -> str:
         if not self._channel.settings_in_effect:
             await self._channel.call(waiter, _chosen_node)  # This declares the queue.
@@ -61,7 +64,7 @@ class Jobs:
             if has_key:
                 await self.check_key_in_transaction(waiter)
             rows = [as_row(job, self._channel.known_settings) for job in jobs]
-            await self._size_limit.check(waiter, rows)
+            await self.check_size(waiter, rows)
             needs = settings_for(name for job in members for name in job.headers)
             self._channel.declare_soon(needs)
             await self.outbox.write(waiter, transaction, rows)

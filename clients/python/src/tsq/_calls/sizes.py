@@ -1,4 +1,4 @@
-"""Checks the size of a row for the outbox, which nsqd sees only after the commit."""
+"""Checks the size of a message that nsqd sees only after the commit."""
 
 from contextlib import suppress
 

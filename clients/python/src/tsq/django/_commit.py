@@ -6,7 +6,7 @@ from contextvars import ContextVar
 from functools import partial
 from itertools import count
 from typing import Any, Literal
-from weakref import WeakKeyDictionary, WeakSet
+from weakref import WeakKeyDictionary
 
 from django.db import connections
 from django.db.transaction import TransactionManagementError
@@ -58,17 +58,10 @@ def transactions_to_await() -> list[Any]:
 
 
 class _Batch:
-    """The tasks of one transaction.
-
-    Django drops the remaining callbacks when one raises. So each failure is logged, and the first
-    is raised only after the last task.
-    """
+    """The tasks of one transaction."""
 
     def __init__(self) -> None:
-        self.waiting: WeakSet[_HeldCall] = WeakSet()
-        """Django has the only reference to a task, and drops that at a rollback."""
         self.has_begun = False
-        self.error: Exception | None = None
         self.unavailable: dict[str, UnavailableError] = {}
         """By queue, so that a request does not wait out the timeout for each of its tasks."""
 
@@ -77,6 +70,26 @@ _batches: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
 _committed: WeakKeyDictionary[Any, set[_HeldCall]] = WeakKeyDictionary()
 """By connection, the calls that have committed and are still to be sent."""
 _numbers = count()
+_failures: ContextVar[list[Exception]] = ContextVar("tsq_failures")
+"""Of the commit whose callbacks are running. A callback may have transactions of its own."""
+
+
+def _raise_after_callbacks(db: Any) -> None:
+    """Django drops the remaining callbacks when one raises, so a failure waits for the last."""
+    if "run_and_clear_commit_hooks" in vars(db):
+        return
+
+    def run_callbacks() -> None:
+        failures: list[Exception] = []
+        token = _failures.set(failures)
+        try:
+            type(db).run_and_clear_commit_hooks(db)
+        finally:
+            _failures.reset(token)
+        if failures:
+            raise failures[0]
+
+    db.run_and_clear_commit_hooks = run_callbacks
 
 
 class _HeldCall:
@@ -121,22 +134,18 @@ class _HeldCall:
             call._is_cancelled = True
 
     def take_turn(self, db: Any) -> None:
-        if self not in _committed.get(db, ()):
-            return
-        self.send(db)
-        if self._batch.error is not None and not self._batch.waiting:
-            raise self._batch.error
+        if self in _committed.get(db, ()):
+            self.send(db)
 
     def send(self, db: Any) -> None:
         batch, queue = self._batch, self.queue
         _committed[db].discard(self)
-        batch.waiting.discard(self)
         if self._is_cancelled:
             return
         if (error := batch.unavailable.get(queue) or self._try_to_send()) is not None:
             text = "%s: the transaction has committed, but %s has failed"
             log.error(text, queue, printable(self._label), exc_info=error)
-            batch.error = batch.error or error
+            _failures.get([]).append(error)
 
     def _try_to_send(self) -> Exception | None:
         # A test's task must not reach nsqd, even if its FakeServer has ended before the commit.
@@ -208,8 +217,8 @@ def send_after_commit(
     if batch is None or batch.has_begun:
         batch = _batches[databases[0]] = _Batch()
     call = _HeldCall(batch, len(databases), queue, targets, label, send, kind, cancels or [])
-    batch.waiting.add(call)
     for db in databases:
+        _raise_after_callbacks(db)
         _guard_earlier_callbacks(db)
         db.on_commit(_Guard(db, partial(call.take_turn, db), call))
         db.on_commit(partial(call.note_commit, db))
