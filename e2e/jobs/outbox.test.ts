@@ -116,6 +116,40 @@ test('no call answers with the earlier job for one that was set aside', { skip }
   assert.deepEqual([await queue.result(id), (await queue.find(id))?.state], ['March', 'finished'])
 })
 
+for (const [at, orderBy] of (
+  ['key', 'json:/account', 'json:/bank,json:/account'] as const
+).entries()) {
+  test(`a direct add follows the rows that it shares ${orderBy} with`, { skip }, async (t) => {
+    const table = `tsq.ordered${at}`
+    const { broker, db, transaction, within, relay } = await setUp(t, table)
+    type Entry = { bank: number; account: string; step: string }
+    const options = { connection: broker, outbox: { db, table } }
+    await using writer = new Queue<Entry>('ledger', { ...options, orderBy })
+    await writer.ready()
+    await using queue = new Queue<Entry>('ledger', options)
+    const job = (account: string, step: string) => ({
+      data: { bank: 1, account, step },
+      ...(orderBy === 'key' && { key: account }),
+    })
+    const add = async (account: string, step: string, more = {}): Promise<string> => {
+      const { data, ...own } = job(account, step)
+      return (await queue.add(data, { ...own, ...more })).status
+    }
+    await within('COMMIT', () => writer.addBulk([job('ann', 'charge')], { transaction }))
+    const statuses = await Promise.all([add('ann', 'refund'), add('ann', 'close', { id: 'c' })])
+    assert.deepEqual(statuses, ['outbox', 'outbox'])
+    assert.equal(await add('ann', 'remind', { delay: '1d' }), 'added')
+    // With several fields, the queue does not tell one value from another.
+    assert.equal(await add('bob', 'other'), orderBy.includes(',') ? 'outbox' : 'added')
+    await relay()
+    assert.equal(await add('ann', 'reopen'), 'added')
+    const steps: string[] = []
+    queue.work(({ data }) => data.account === 'ann' && steps.push(data.step))
+    await broker.advance(0)
+    assert.deepEqual(steps, ['charge', 'refund', 'close', 'reopen'])
+  })
+}
+
 test(
   'jobs in the outbox are updated and promoted, and keep their other options',
   { skip },

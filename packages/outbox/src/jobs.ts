@@ -143,6 +143,23 @@ export class OutboxJobs {
     return jobs
   }
 
+  /**
+   * Those of the keys that a committed job may have, if it is due.
+   *
+   * @param inBody whether a row without a key has one in its body. Bodies are not parsed, since one may
+   *   be invalid, so such a row counts if it contains the key's text or an escape. All contain ''.
+   */
+  async keysWithRows(keys: readonly string[], inBody: boolean): Promise<Set<string>> {
+    const mayBeInBody = `OR (key IS NULL AND (strpos(body, wanted) = 0 AND strpos(body, chr(92)) = 0) IS NOT TRUE)`
+    const result = await this.#db.query(
+      `SELECT wanted FROM json_array_elements_text($2::text::json) AS wanted WHERE EXISTS (
+        SELECT FROM ${quoted(this.#table)} WHERE topic = $1::text AND (key = wanted ${inBody ? mayBeInBody : ''})
+          AND (deliver_at > clock_timestamp()) IS NOT TRUE AND headers -> '##cancel' IS NULL)`,
+      [this.#topic, JSON.stringify(keys)],
+    )
+    return new Set((rowsIn(result) as { wanted: string }[]).map(({ wanted }) => wanted))
+  }
+
   /** The latest job with this id that was set aside. Rows move here from the outbox, so read that first. */
   async readSetAside(id: string): Promise<SetAsideRow | undefined> {
     const table = `${this.#table}_failed`

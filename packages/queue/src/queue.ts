@@ -51,6 +51,7 @@ import {
 } from './new-job.ts'
 import { OpenCalls } from './open-calls.ts'
 import { checkNames, checkOptions, checkText, refuse } from './options.ts'
+import { jobsBehindRows } from './outbox-order.ts'
 import { OwnRunTimeCheck } from './own-run-time.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
 import { QueueReporter } from './reporter.ts'
@@ -764,7 +765,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
     if (this.#keyUse.isInDoubt(withChildren(jobs))) await this.#keyUse.check()
     const enabling = this.#enable(jobs)
     if (enabling !== undefined) await enabling
-    const diverted = await this.#divert(jobs)
+    const diverted = await this.#divert(jobs, turn)
     const direct = diverted.size > 0 ? jobs.filter((job) => !diverted.has(job)) : jobs
     const clients = direct.length > 0 && (await this.#connector.ready())
     this.#ownRunTime.check(this.#connector, withChildren(direct))
@@ -819,18 +820,21 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
   }
 
   /**
-   * Routes a job through the outbox if its id already has rows there, because a job sent straight
-   * to nsqd would overtake those rows. Returns the results of the jobs that it has handled.
+   * Routes a job through the outbox if its id or its `orderBy` value already has rows there, because a
+   * job sent straight to nsqd would overtake those rows. Returns the results of the jobs that it has handled.
    */
-  async #divert(jobs: readonly NewJob[]): Promise<Map<NewJob, AddResult | Taken>> {
+  async #divert(
+    jobs: readonly NewJob[],
+    turn: Promise<void> | undefined,
+  ): Promise<Map<NewJob, AddResult | Taken>> {
     const results = new Map<NewJob, AddResult | Taken>()
+    if (this.#outbox === undefined) return results
     const named = jobs.filter(({ hasGeneratedId }) => !hasGeneratedId)
-    if (this.#outbox === undefined || named.length === 0) return results
-    const rows = await this.#outbox.read(named.map(({ id }) => id))
+    const rows = named.length === 0 ? undefined : await this.#outbox.read(named.map(({ id }) => id))
     const written = new Map<string, Content>()
     for (const job of named) {
       const { id, action } = job
-      const row = rows.get(id)
+      const row = rows?.get(id)
       if (row === undefined) continue
       const held = written.get(id) ?? (row.isCancelled ? undefined : contentOfRow(row))
       if (action === 'add' && held !== undefined) {
@@ -843,10 +847,18 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
       results.set(job, { id, status: 'outbox' })
       written.set(id, contentOfJob(job))
     }
-    await this.#write(
-      undefined,
-      named.filter((job) => results.get(job)?.status === 'outbox'),
-    )
+    const isRow = (job: NewJob): boolean => results.get(job)?.status === 'outbox'
+    const rest = jobs.filter((job) => !results.has(job))
+    // Only the declaration tells whether another program has set an order.
+    if (rest.length > 0 && this.#connector.orderBy === undefined) await this.#connector.ready()
+    const { orderBy } = this.#connector
+    if (orderBy !== undefined) {
+      // The previous add may become a row, which this one must follow.
+      await turn
+      for (const job of await jobsBehindRows(this.#outbox, orderBy, rest, named.filter(isRow)))
+        results.set(job, { id: job.id, status: 'outbox' })
+    }
+    await this.#write(undefined, jobs.filter(isRow))
     return results
   }
 

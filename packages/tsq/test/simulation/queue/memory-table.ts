@@ -26,6 +26,7 @@ export class MemoryTable {
   execute(text: string, values: unknown[]): unknown {
     // It keeps no rows that were set aside, as if an operator dropped each at once.
     if (text.includes('_failed"')) return []
+    if (text.startsWith('SELECT wanted')) return this.#keysWithRows(values, text.includes('strpos'))
     if (text.startsWith('SELECT')) return this.#select(values)
     if (!text.includes('RETURNING')) return this.#insert(values)
     // A replacement, on the condition that the row that was read still decides.
@@ -52,6 +53,19 @@ export class MemoryTable {
         due,
       })
     }
+  }
+
+  #keysWithRows(values: unknown[], inBody: boolean): object[] {
+    const jobs = this.rows.filter(
+      ({ due, headers }) => due <= Date.now() && !('##cancel' in headers),
+    )
+    return (JSON.parse(values[1] as string) as string[])
+      .filter((wanted) =>
+        jobs.some(({ key, body }) =>
+          key === null ? inBody && body.includes(wanted) : key === wanted,
+        ),
+      )
+      .map((wanted) => ({ wanted }))
   }
 
   #select(values: unknown[]): object[] {
