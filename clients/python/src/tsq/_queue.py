@@ -205,6 +205,10 @@ class _BaseQueue:
                     warn_once(f"a job that adds its own id makes only a duplicate; {advice}")
         return results
 
+    if TYPE_CHECKING:
+
+        def _check_not_in_outbox(self, id: str, advice: str) -> None: ...
+
     async def _check_not_overtaking(self, waiter: Waiter, jobs: list[Outgoing]) -> None:
         """Without a connection, the queue cannot see the rows that the relay would apply later."""
         names_outbox = self._direct_ids is not None
