@@ -28,6 +28,7 @@ export {
   POSITION_SYNTAX,
   previewSeek,
 } from './history/positions.ts'
+export type { BacklogUse } from './history/first-backlog.ts'
 export { exceptIds, ID_RANGES, replayedIds } from './history/replayed-ids.ts'
 export type { Position, ResolvedPosition, SeekPreview } from './history/positions.ts'
 export { cancelMessage } from './topic/cancelling.ts'

@@ -8,8 +8,14 @@ import type { Clock } from '../time/clock.ts'
 export const SHARED_FOR_MS = 600_000
 
 /**
- * Keeps a log's first backlog for the channels that are still to come. After an ephemeral channel has read the backlog, it
- * stays for the first durable channel. After that channel, it stays for {@link SHARED_FOR_MS}, together with all later messages.
+ * What a new channel does with the backlog. NSQ's clients `take` it, and tsq's libraries `share` it with each other.
+ * tsq's tools `copy` it, and so leave it for the application.
+ */
+export type BacklogUse = 'take' | 'share' | 'copy'
+
+/**
+ * Keeps a log's first backlog for the channels that are still to come. After an ephemeral channel or a tool's has read the backlog, it
+ * stays for the application's first durable channel. After that channel, it stays for {@link SHARED_FOR_MS}, together with all later messages.
  */
 export class FirstBacklog implements AlarmTarget {
   alarmAt = Infinity
@@ -51,34 +57,41 @@ export class FirstBacklog implements AlarmTarget {
   }
 
   /** Where a new durable channel begins; Infinity if it gets only what no channel has yet. */
-  startOf(shares: boolean): number {
-    return shares || this.sharedFrom === Infinity ? this.from : Infinity
+  startOf(use: BacklogUse): number {
+    // A tool must not get the messages again if it creates its channel anew.
+    if (use === 'copy' && this.stored?.isCopied === true) return Infinity
+    return use === 'share' || this.sharedFrom === Infinity ? this.from : Infinity
   }
 
   /**
    * Call this when a channel is created.
    *
-   * @param shares whether the channel leaves the backlog to others too, as those of tsq's libraries do.
    * @param waiting the messages that the log has kept for its first channel, if this is that channel and there are any.
    */
-  channelCreated(isDurable: boolean, shares: boolean, waiting?: StoredBacklog): void {
+  channelCreated(isDurable: boolean, use: BacklogUse, waiting?: StoredBacklog): void {
     const { stored } = this
     if (stored?.sharedUntilMs !== undefined) return
     const kept = waiting ? { from: Math.min(this.from, waiting.from), end: waiting.end } : stored
     if (kept === undefined) return
-    if (!shares) {
+    if (use === 'take') {
       // As in NSQ, this channel takes what it has got. An ephemeral one has not got what is kept here.
       if (isDurable) this.clear()
-    } else if (isDurable) {
-      this.restore({ ...kept, sharedUntilMs: Math.ceil(this.#clock.wallMs() + SHARED_FOR_MS) })
+    } else if (isDurable && use === 'share') {
+      const { from, end } = kept
+      this.restore({ from, end, sharedUntilMs: Math.ceil(this.#clock.wallMs() + SHARED_FOR_MS) })
       this.#onChange()
-    } else if (kept !== stored) {
-      this.stored = kept
+    } else if (isDurable || kept !== stored) {
+      this.stored = isDurable ? { ...kept, isCopied: true } : kept
       this.#onChange()
     }
   }
 
-  /** Ends the sharing early. What no durable channel has got yet stays. */
+  /** For a full disk, which consumers must be able to empty. What no durable channel has got yet stays. */
+  makeRoom(): void {
+    if (this.sharedFrom < Infinity || this.stored?.isCopied === true) this.clear()
+  }
+
+  /** Ends the sharing early. What the application has not got yet stays. */
   stopSharing(): void {
     if (this.sharedFrom < Infinity) this.clear()
   }

@@ -86,10 +86,15 @@ export interface TopicRouter {
    * Creates a durable channel in every partition.
    *
    * @param from where the channel begins if it is new.
+   * @param isOfTool whether one of tsq's tools asks for it.
    * @returns undefined if every partition has the channel already, or the channel is ephemeral.
    * Otherwise a promise, which may reject with a `PublishFailure`.
    */
-  ensureChannel(name: ChannelName, from: Position | undefined): Promise<void> | undefined
+  ensureChannel(
+    name: ChannelName,
+    from: Position | undefined,
+    isOfTool?: boolean,
+  ): Promise<void> | undefined
   /**
    * Tells the router that a consumer has subscribed to a channel.
    *

@@ -91,8 +91,10 @@ export interface TopicState {
 export interface StoredBacklog {
   readonly from: number
   readonly end: number
-  /** Until when new channels still get them, in Unix ms. Absent while only ephemeral channels have read them. */
+  /** Until when new channels still get them, in Unix ms. Absent while only ephemeral channels and tools have read them. */
   readonly sharedUntilMs?: number | undefined
+  /** Set if a tool's durable channel has got them. */
+  readonly isCopied?: true | undefined
 }
 
 export interface ConversionMark {

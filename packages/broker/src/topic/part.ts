@@ -16,7 +16,7 @@ import { Marks } from '../storage/marks.ts'
 import type { DeadLetterTopic, Pin } from '../channel/dead/dead-letters.ts'
 import { keepLostRetention, type LastRetention } from '../settings/last-retention.ts'
 import type { ResolvedPosition } from '../history/positions.ts'
-import { FirstBacklog } from '../history/first-backlog.ts'
+import { type BacklogUse, FirstBacklog } from '../history/first-backlog.ts'
 import { LogCleaner } from '../history/log-cleaner.ts'
 import { Retention } from '../history/retention.ts'
 import type { TopicFiles } from '../log/topic-files.ts'
@@ -376,8 +376,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   // ---- Channels -------------------------------------------------------------------------------------------------
 
   /** Creates a channel in this part unless it exists. */
-  channel(name: ChannelName, start?: ResolvedPosition, shares = false): ChannelLog {
-    return this.channels.get(name) ?? this.#channels.create(name, start, shares)
+  channel(name: ChannelName, start?: ResolvedPosition, use: BacklogUse = 'take'): ChannelLog {
+    return this.channels.get(name) ?? this.#channels.create(name, start, use)
   }
 
   /** See {@link PartChannels.keepForLate}. */
@@ -569,8 +569,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   deleteUnneeded(): void {
     if (this.#host.logContext.disk.isRoomWanted) {
       this.saver.syncMoves()
-      // Consumers must be able to empty a full disk.
-      this.firstBacklog.stopSharing()
+      this.firstBacklog.makeRoom()
     }
     this.cleaner.deleteUnneeded()
     if (!this.isEphemeral) this.#host.compactor.changed(this)

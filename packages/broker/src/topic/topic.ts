@@ -5,6 +5,7 @@ import type { ChannelLog } from '../channel/channel-log.ts'
 import { Channel } from '../channel/channel.ts'
 import type { ChannelContext } from '../channel/host.ts'
 import type { DeadLimits } from '../settings/dead-limits.ts'
+import type { BacklogUse } from '../history/first-backlog.ts'
 import type { ResolvedPosition } from '../history/positions.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Intake } from '../publishing/intake.ts'
@@ -363,18 +364,18 @@ export class Topic implements PartSet, PartOwner, Publisher {
    *
    * @param start where a new channel starts. By default it gets new messages, and the first channel
    *   also the topic's backlog.
-   * @param shares whether a new channel shares that backlog with others, as those of tsq's libraries do. See `FirstBacklog`.
+   * @param use whether a new channel leaves that backlog to others too.
    */
-  channel(name: ChannelName, start?: ResolvedPosition, shares = false): Channel {
-    return this.channels.get(name) ?? this.#createChannel(name, start, shares)
+  channel(name: ChannelName, start?: ResolvedPosition, use: BacklogUse = 'take'): Channel {
+    return this.channels.get(name) ?? this.#createChannel(name, start, use)
   }
 
-  #createChannel(name: ChannelName, start: ResolvedPosition | undefined, shares: boolean): Channel {
-    this.own.channel(name, start, shares)
+  #createChannel(name: ChannelName, start: ResolvedPosition | undefined, use: BacklogUse): Channel {
+    this.own.channel(name, start, use)
     const channel = this.channels.get(name)!
     this.#host.channelCreated(this, channel)
     this.#forEachPart((part) => {
-      if (part !== this.own) joinChannel(channel, part, start, shares)
+      if (part !== this.own) joinChannel(channel, part, start, use)
     })
     return channel
   }
@@ -462,9 +463,9 @@ function joinChannel(
   channel: Channel,
   part: TopicPart,
   start?: ResolvedPosition,
-  shares = false,
+  use?: BacklogUse,
 ): void {
-  const log = part.channel(channel.name, start, shares)
+  const log = part.channel(channel.name, start, use)
   const wasPaused = log.isPaused
   channel.addLog(log)
   if (log.isPaused !== wasPaused) {

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import { SHARED_FOR_MS } from '../../src/history/first-backlog.ts'
+import { type BacklogUse, SHARED_FOR_MS } from '../../src/history/first-backlog.ts'
 import { bodies } from '../support/consumer.ts'
 import { bodiesOf, drain, freshFiles, ManualBroker } from '../support/manual-broker.ts'
 
@@ -16,9 +16,9 @@ function withBacklog(files = freshFiles()): ManualBroker {
   return broker
 }
 
-/** Creates a channel as one of tsq's libraries does, and finishes all of its messages. */
-function consume(broker: ManualBroker, name: string): string[] {
-  broker.topic('t').channel(name as ChannelName, undefined, true)
+/** Creates a channel as one of tsq's libraries or tools does, and finishes all of its messages. */
+function consume(broker: ManualBroker, name: string, use: BacklogUse = 'share'): string[] {
+  broker.topic('t').channel(name as ChannelName, undefined, use)
   const consumer = broker.subscribe('t', name)
   broker.run()
   const got = consumer.finishAll()
@@ -85,7 +85,7 @@ test('a deleted channel does not get the backlog again', () => {
 test('an ephemeral channel leaves the backlog for as long as it takes, but not what it alone has got', async () => {
   const files = freshFiles()
   const first = withBacklog(files)
-  first.topic('t').channel('cache#ephemeral' as ChannelName, undefined, true)
+  first.topic('t').channel('cache#ephemeral' as ChannelName, undefined, 'share')
   passSegments(first, 'cache#ephemeral')
   first.advance(10 * SHARED_FOR_MS)
   await first.close()
@@ -102,4 +102,48 @@ test('emptying the topic discards what an ephemeral channel has left', () => {
   assert.deepEqual(consume(broker, 'cache#ephemeral'), bodies(1, 3))
   broker.topic('t').empty()
   assert.deepEqual(consume(broker, 'billing'), [])
+})
+
+for (const use of ['take', 'share'] as const) {
+  test(`a tool leaves the backlog for a later channel that would ${use} it`, async () => {
+    const files = freshFiles()
+    const first = withBacklog(files)
+    assert.deepEqual(consume(first, 'archive', 'copy'), bodies(1, 3))
+    passSegments(first, 'archive')
+    first.advance(10 * SHARED_FOR_MS)
+    await first.close()
+    const second = new ManualBroker(files)
+    assert.deepEqual(consume(second, 'billing', use).slice(0, 3), bodies(1, 3))
+    second.advance(SHARED_FOR_MS)
+    assert.ok(second.topic('t').log.firstSequence > 3)
+  })
+}
+
+test('a tool that creates its channel anew does not get the backlog again, and still leaves it', () => {
+  const broker = withBacklog()
+  consume(broker, 'archive', 'copy')
+  broker.topic('t').deleteChannel('archive' as ChannelName)
+  assert.deepEqual(consume(broker, 'archive', 'copy'), [])
+  assert.deepEqual(consume(broker, 'billing'), bodies(1, 3))
+})
+
+test('with track_ids, only the first channel of the application gets what others have left', () => {
+  const broker = withBacklog()
+  broker.topic('t').changeSettings({ dedupe_by: 'id', track_ids: 'yes' })
+  assert.deepEqual(consume(broker, 'cache#ephemeral'), bodies(1, 3))
+  assert.deepEqual(consume(broker, 'archive', 'copy'), bodies(1, 3))
+  assert.deepEqual(consume(broker, 'workers'), bodies(1, 3))
+  assert.deepEqual(consume(broker, 'others'), [])
+})
+
+test('to make room on a full disk, the log gives up only what a durable channel has got', () => {
+  for (const [name, left] of [
+    ['archive', []],
+    ['tail#ephemeral', bodies(1, 3)],
+  ] as const) {
+    const broker = withBacklog()
+    consume(broker, name, 'copy')
+    broker.topic('t').own.firstBacklog.makeRoom()
+    assert.deepEqual(consume(broker, 'billing'), left)
+  }
 })

@@ -492,7 +492,7 @@ export class Declaration {
   #writeLocally(channel: ChannelName | undefined, values: Values): void {
     const { topic } = this
     if (channel !== undefined && !topic.channels.has(channel)) {
-      topic.channel(channel, undefined, !this.#isOfQueue)
+      topic.channel(channel, undefined, this.#isOfQueue ? 'take' : 'share')
       this.isChanged = true
     }
     if (Object.keys(values).length > 0) {

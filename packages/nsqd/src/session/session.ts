@@ -50,7 +50,7 @@ import { type PublishCommand, recordRefusal } from './commands/publishing.ts'
 import { EchoError } from './echo-error.ts'
 import { FastHeartbeat, Heartbeat } from './heartbeat.ts'
 import { defaultIdentity, type Identity, sharesLeases } from './identify/identity.ts'
-import { isOwnLibrary, subscribesEverywhere } from './identify/libraries.ts'
+import { isOwnLibrary, isOwnTool, subscribesEverywhere } from './identify/libraries.ts'
 import type { Input } from './input.ts'
 import { MpubWalk } from './mpub-walk.ts'
 import { OK_FRAME, SendBuffer } from './send-buffer.ts'
@@ -503,7 +503,8 @@ export class Session
       this.#retryAfter(from, 'E_SUB_FAILED', 'SUB')
       return undefined
     }
-    const creating = topic.router?.ensureChannel(channelName, from)
+    const isOfTool = isOwnTool(this.identity.userAgent)
+    const creating = topic.router?.ensureChannel(channelName, from, isOfTool)
     if (creating !== undefined) {
       this.#retryAfter(creating, 'E_SUB_FAILED', 'SUB')
       return undefined
@@ -513,8 +514,9 @@ export class Session
     const isNew = !topic.channels.has(channelName)
     const start = isNew && from !== undefined ? this.#find(topic, from) : undefined
     if (start !== undefined) checkRoomFrom(topic, channelName, start)
-    const leavesBacklog = isEphemeralName(channelName) && isOwnLibrary(this.identity.userAgent)
-    const channel = topic.channel(channelName, start, leavesBacklog)
+    const leavesBacklog =
+      isOfTool || (isEphemeralName(channelName) && isOwnLibrary(this.identity.userAgent))
+    const channel = topic.channel(channelName, start, leavesBacklog ? 'copy' : 'take')
     this.subscriber.join(channel, sharesLeases(this.options), (sender) =>
       this.#host.leaseRoute?.(topic, channel, sender),
     )

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { SEED } from '@tsq/testing'
 
-import { Admin, EventBus } from '../../src/index.ts'
+import { Admin, Consumer, EventBus, Queue } from '../../src/index.ts'
 import { preload } from '../contract/simulated/preload.ts'
 import { Process } from '../contract/simulated/process.ts'
 import { SETUPS, SimulatedSetup } from '../contract/simulated/setups.ts'
@@ -93,6 +93,42 @@ for (const [name, kind] of Object.entries(SETUPS).filter(([, { grows }]) => !gro
           channel,
         )
       }
+    })
+  })
+
+  test(`${name}: an archiver that subscribes first leaves the waiting jobs and events`, async () => {
+    await preload()
+    const process = new Process(SEED)
+    await process.run(async () => {
+      await using setup = await SimulatedSetup.start(process, kind)
+      await using bus = new EventBus({ connection: setup.queue })
+      const got = { archive: [] as number[], jobs: [] as number[], events: [] as number[] }
+      for (const topic of ['jobs', 'shop']) {
+        if (kind.layout === 'partitioned') {
+          const admin = new Admin(setup.admin)
+          await admin.setTopicSettings(topic, { partitions: 3 })
+          admin.close()
+        }
+        for (const order of ORDERS) await bus.publish(topic, order, { id: `order-${order}` })
+        await using archiver = new Consumer({
+          ...setup.client,
+          topic,
+          channel: 'archive',
+          maxInFlight: 12,
+          userAgent: 'nsq_to_file/1.3.0 tsq-client/1.0.0',
+        })
+        archiver.run(({ body }) => void got.archive.push(Number(body.toString())))
+        await process.loop.sleep(30_000)
+      }
+      await using queue = new Queue<number>('jobs', { connection: setup.queue })
+      queue.work(({ data }) => void got.jobs.push(data), { concurrency: 12 })
+      bus.consume<number>('shop', 'mail', ({ data }) => void got.events.push(data), {
+        concurrency: 12,
+      })
+      await process.loop.sleep(30_000)
+      for (const list of Object.values(got)) list.sort((a, b) => a - b)
+      const archive = ORDERS.flatMap((order) => [order, order])
+      assert.deepEqual(got, { archive, jobs: ORDERS, events: ORDERS })
     })
   })
 }

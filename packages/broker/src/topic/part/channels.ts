@@ -4,6 +4,7 @@ import { isKeptTopic } from '../../base/dead-letter-names.ts'
 import { ChannelLog } from '../../channel/channel-log.ts'
 import type { Channel } from '../../channel/channel.ts'
 import type { ChannelContext, ChannelHost } from '../../channel/host.ts'
+import type { BacklogUse } from '../../history/first-backlog.ts'
 import { moveTo, ResolvedPosition } from '../../history/positions.ts'
 import { Watcher } from '../../part/watcher.ts'
 import { freeDiscardedIds, freeUnreleasedIds } from '../../publishing/emptied-ids.ts'
@@ -44,19 +45,19 @@ export class PartChannels {
   /**
    * Creates and saves a channel that the part does not have.
    *
-   * @param isOfLibrary whether one of tsq's libraries asks for it. A declaration among its settings says the same.
+   * @param asked what its creator wants. A declaration among its settings asks for a share.
    */
-  create(name: ChannelName, start: ResolvedPosition | undefined, isOfLibrary: boolean): ChannelLog {
+  create(name: ChannelName, start: ResolvedPosition | undefined, asked: BacklogUse): ChannelLog {
     const part = this.#part
     const createdAt = part.releasedSequence
     const takesFromStart = start !== undefined && !isWatchingName(name)
     const wasUnclaimed = part.fanout.isUnclaimed
     if (takesFromStart) part.fanout.releaseTo(part.reachableSequence)
     const isDurable = !isEphemeralName(name)
-    const shares = this.#sharesBacklog(name, isOfLibrary)
+    const use = this.#useOfBacklog(name, asked)
     const keptFrom = Math.min(
       this.#earlyChannels?.has(name) === false ? part.cleaner.keptFrom : Infinity,
-      part.firstBacklog.startOf(shares),
+      part.firstBacklog.startOf(use),
     )
     const hasMissed = part.releasedSequence > Math.max(keptFrom, part.log.firstSequence)
     const isLate = hasMissed && isDurable
@@ -80,18 +81,20 @@ export class PartChannels {
       const end = part.fanout.endSequence
       const hadBacklog = wasUnclaimed && part.log.countBetween(createdAt, end) > 0
       const waiting = hadBacklog ? { from: createdAt, end } : undefined
-      part.firstBacklog.channelCreated(isDurable, shares, waiting)
+      part.firstBacklog.channelCreated(isDurable, use, waiting)
     }
     return channel
   }
 
-  /** Whether a new channel shares the messages that waited for the first one. A queue's jobs are for its own channel. */
-  #sharesBacklog(name: ChannelName, isOfLibrary: boolean): boolean {
+  /** What a new channel does with the messages that waited for the first one. */
+  #useOfBacklog(name: ChannelName, asked: BacklogUse): BacklogUse {
     const { isEphemeral, kind, settings } = this.#part
-    if (isEphemeral || settings.isDeclared || isKeptTopic(this.#part.name)) return false
+    if (isEphemeral || isKeptTopic(this.#part.name)) return 'take'
     // The leader of a partition is not told which client on another node wants an ephemeral channel.
-    if (kind === 'partition' && isEphemeralName(name)) return true
-    return isOfLibrary || settings.declaredFor(name) !== undefined
+    if (kind === 'partition' && isEphemeralName(name)) return 'copy'
+    const use = settings.declaredFor(name) === undefined ? asked : 'share'
+    // A queue's jobs are for its own channel.
+    return use === 'share' && settings.isDeclared && !isEphemeralName(name) ? 'take' : use
   }
 
   /**

@@ -1,6 +1,7 @@
 // Brings the logs of a topic up to its catalog entry.
 
 import {
+  type BacklogUse,
   doAll,
   type ResolvedPosition,
   SettingsError,
@@ -22,7 +23,7 @@ type Target = Topic | TopicPart
  */
 interface Channels<C = { readonly name: ChannelName; readonly isPaused: boolean }> {
   readonly channels: ReadonlyMap<ChannelName, C>
-  channel(name: ChannelName): C
+  channel(name: ChannelName, start: undefined, use: BacklogUse): C
   setChannelPaused(channel: C, isPaused: boolean): void
   emptyChannel(channel: C): void
   seekChannel(channel: C, start: ResolvedPosition): void
@@ -128,10 +129,10 @@ function applyChannels(target: Target, entry: TopicEntry, since: number): void {
   if (entry.paused !== undefined && entry.paused.version > since) {
     target.setPaused(entry.paused.value)
   }
-  for (const { name, created = 0, paused, settings } of entry.channels) {
+  for (const { name, created = 0, paused, settings, isOfTool } of entry.channels) {
     const versions = [paused, ...Object.values(settings)].map((one) => one?.version ?? 0)
     if (created === 0 || Math.max(created, ...versions) <= since) continue
-    const channel = owner.channel(name)
+    const channel = owner.channel(name, undefined, isOfTool ? 'copy' : 'take')
     if (paused !== undefined && paused.version > since && paused.value !== channel.isPaused) {
       owner.setChannelPaused(channel, paused.value)
     }

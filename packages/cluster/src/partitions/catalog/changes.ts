@@ -48,6 +48,8 @@ export type Change =
       readonly channel?: ChannelName | undefined
       /** Applied only if the channel is new. */
       readonly start?: Operation | undefined
+      /** See `ChannelEntry.isOfTool`. */
+      readonly isOfTool?: true | undefined
       /** By channel. Those that are new are created together, each with its settings. */
       readonly initial?: ReadonlyMap<ChannelName, Settings> | undefined
     }
@@ -100,6 +102,7 @@ export function applyChange(entry: TopicEntry, change: Change): void {
         if (channel === change.channel ? isNew : channelIn(entry, channel) === undefined)
           applyChange(entry, { kind: 'set', channel, values })
       }
+      if (isNew && change.isOfTool) channelIn(entry, change.channel!)!.isOfTool = true
       if (isNew && change.start !== undefined) applyChange(entry, change.start)
       break
     case 'pause':

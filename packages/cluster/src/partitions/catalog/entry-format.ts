@@ -126,15 +126,14 @@ export const OPERATION = object<Operation>({
   keepsUnread: 'keepsUnread',
 })
 
+const CHANNEL = object<ChannelEntry>({ ...SCOPE, isOfTool: 'isOfTool' })
+
 const ENTRY = object<TopicEntry>({
   ...SCOPE,
   format: 'format',
   version: 'version',
   confirmed: 'confirmed',
-  channels: [
-    'channels',
-    array(storingApart('filter', storingApart('protected', object<ChannelEntry>(SCOPE)))),
-  ],
+  channels: ['channels', array(storingApart('filter', storingApart('protected', CHANNEL)))],
   layout: ['layout', LAYOUT],
   partitionCount: 'partitionCount',
   operations: ['operations', array(versioned(OPERATION))],

@@ -41,6 +41,8 @@ export interface Scope {
 
 export interface ChannelEntry extends Scope {
   readonly name: ChannelName
+  /** Set if one of tsq's tools has created it. Each partition then leaves its first backlog for the application. */
+  isOfTool?: true | undefined
 }
 
 export interface Partition {

@@ -103,6 +103,7 @@ export class Routing implements RouterHost {
     topic: TopicName,
     channel: ChannelName,
     place?: Position,
+    isOfTool = false,
   ): Promise<void> | undefined {
     const { catalog, operations } = this.#components
     const entry = catalog.get(topic)!
@@ -115,7 +116,7 @@ export class Routing implements RouterHost {
     // A channel that only awaits its confirmation has its position already.
     if (place !== undefined && start === undefined && channelIn(entry, channel) === undefined)
       throw new PublishFailure('other', `from: ${place.kind} not found on this node`)
-    const change: Change = { kind: 'create', channel, start }
+    const change: Change = { kind: 'create', channel, start, ...(isOfTool && { isOfTool }) }
     creating = operations
       .change(topic, change)
       .catch((cause: unknown) => {

@@ -52,7 +52,12 @@ export interface RouterHost {
   proberOf(shard: number): Forwarder
   leads(shard: number): boolean
   locate(topic: TopicName, message: NamedMessage): Position | Promise<void>
-  ensureChannel(topic: TopicName, channel: ChannelName, from?: Position): Promise<void> | undefined
+  ensureChannel(
+    topic: TopicName,
+    channel: ChannelName,
+    from?: Position,
+    isOfTool?: boolean,
+  ): Promise<void> | undefined
   subscribed(topic: TopicName, channel: ChannelName, from: Position | undefined): void
   warn(topic: TopicName, text: string): void
   onDefect(error: unknown): void
@@ -237,9 +242,13 @@ export class Router implements TopicRouter, Routes {
     return this.#host.locate(this.name, message)
   }
 
-  ensureChannel(name: ChannelName, from: Position | undefined): Promise<void> | undefined {
+  ensureChannel(
+    name: ChannelName,
+    from: Position | undefined,
+    isOfTool?: boolean,
+  ): Promise<void> | undefined {
     if (isEphemeralName(name)) return undefined
-    return this.#host.ensureChannel(this.name, name, from)
+    return this.#host.ensureChannel(this.name, name, from, isOfTool)
   }
 
   subscribed(name: ChannelName, from: Position | undefined): void {

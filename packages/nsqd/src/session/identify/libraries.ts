@@ -25,7 +25,11 @@ export function finishesInBatches(userAgent: string): boolean {
   return /\bnsq_to_file\/.* go-nsq\//.test(userAgent)
 }
 
-/** tsq's tools name themselves first, and take a topic's backlog as those of NSQ do. */
+/** tsq's tools name themselves first, and then their library. */
+export function isOwnTool(userAgent: string): boolean {
+  return /^nsq_\w+\/\S+ tsq-client\//.test(userAgent)
+}
+
 export function isOwnLibrary(userAgent: string): boolean {
   return userAgent.startsWith('tsq-client/')
 }
