@@ -36,6 +36,14 @@ func TestAScheduleTakesNoKeyThatItsQueueIgnores(t *testing.T) {
 	says(t, err, "OrderBy")
 }
 
+func TestADeclaredScheduleTakesNoKeyThatItsQueueIgnores(t *testing.T) {
+	schedules := map[string]tsq.Schedule{"a": {Every: time.Hour, Data: 1, Key: "ann"}}
+	s := newStage(t, &tsq.QueueOptions{Schedules: schedules})
+	says(t, s.queue.Declare(background), "orders nothing")
+	s.connect(tsq.Config{}, &tsq.QueueOptions{Schedules: schedules, OrderBy: "key"})
+	equal(t, s.queue.Declare(background), nil)
+}
+
 func TestSchedulesNeedOneNodeOrReplication(t *testing.T) {
 	queue, _, _ := separateNodes(t)
 	_, err := queue.Schedule(background, "a", tsq.Schedule{Every: time.Hour, Data: 1})

@@ -57,6 +57,7 @@ type fields struct {
 	Settings, Defaults                   object
 	Topic, Channel, Delay, Reason, Error string
 	Calls                                []call
+	Schedules                            map[string]struct{ Key string }
 	Max                                  int
 	Finish, Tokens                       []entry
 }
@@ -129,6 +130,12 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 	case "/delivering":
 		return []byte("OK")
 	case "/channel/declare":
+		takesKeys := t.statesOrder || given.Settings["order_by"] != nil || cmp.Or(given.Settings["fair_by"], t.settings["fair_by"]) == "key"
+		for name, schedule := range given.Schedules {
+			if schedule.Key != "" && !takesKeys {
+				return refusal{tsq.CodeInvalidSchedule, "the key of schedule " + name + " orders nothing, because the topic has no order_by; omit the key, or give the queue order_by=key"}
+			}
+		}
 		if query.Has("queue") {
 			t.queueChannel = query.Get("channel")
 		}

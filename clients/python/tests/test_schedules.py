@@ -69,6 +69,15 @@ def test_nodes_that_do_not_replicate_are_refused(topic, url, tmp_path):
         Queue(topic, [url, other.url]).schedule("a", DAILY)
 
 
+@pytest.mark.parametrize("server", [nullcontext, FakeServer])
+def test_a_declared_schedule_takes_no_key_that_its_queue_ignores(topic, url, server):
+    schedules = {"daily": Schedule(1, every=3600, key="ann")}
+    with server():
+        with pytest.raises(RefusedError, match="orders nothing"):
+            Queue(topic, url, schedules=schedules).declare()
+        assert Queue(topic, url, schedules=schedules, order_by="key").add(1).status == "added"
+
+
 def test_a_worker_restores_the_schedule_that_an_older_release_deletes(topic, url, monkeypatch):
     def is_stored():
         return any(one["topic"] == topic for one in get(f"{url}/schedules")["schedules"])

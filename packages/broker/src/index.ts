@@ -105,7 +105,12 @@ export {
 } from './settings/overrides.ts'
 export { adviceOnName } from './settings/advice.ts'
 export { FORMER_SETTINGS_FILE } from './settings/former-settings.ts'
-export { isValidSettingsFile, SETTINGS_FILE, TopicSettings } from './settings/topic-settings.ts'
+export {
+  takesKeysIn,
+  isValidSettingsFile,
+  SETTINGS_FILE,
+  TopicSettings,
+} from './settings/topic-settings.ts'
 export {
   compareCopies,
   type SettingsCopy,

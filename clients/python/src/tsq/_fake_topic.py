@@ -149,8 +149,19 @@ class FakeTopic:
     def configure(self, settings: Json) -> None:
         self._settings |= {name.replace("-", "_"): value for name, value in settings.items()}
 
+    @property
+    def _takes_keys(self) -> bool:
+        return self._settings.get("order_by") is not None or self._settings.get("fair_by") == "key"
+
+    def check_schedules(self, declared: dict[str, Json]) -> None:
+        for name, schedule in declared.items():
+            if schedule.get("key") and not self._takes_keys:
+                problem = f"the key of schedule {self._name}.{name} orders nothing"
+                advice = "omit the key, or give the queue order_by=key"
+                raise RefusedError("INVALID_SCHEDULE", f"{problem}; {advice}")
+
     def check_event_key(self) -> None:
-        if self._settings.get("order_by") is None and self._settings.get("fair_by") != "key":
+        if not self._takes_keys:
             problem = f"the key orders nothing, because topic {self._name} has no order_by"
             raise RefusedError("KEY_UNUSED", f'{problem}; declare it with {{"order_by": "key"}}')
 

@@ -174,6 +174,7 @@ class _BaseQueue:
         if (server := fake.active()) is None:
             return self._real_jobs
         (topic := server._topic(self.name)).configure(self._channel.settings)
+        topic.check_schedules(self._channel.schedules())
         return topic
 
     async def _add(

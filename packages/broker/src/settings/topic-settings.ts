@@ -589,6 +589,6 @@ function isStatedIn(overrides: SettingOverrides, name: string): boolean {
   return (overrides[name] ?? undefined) !== undefined
 }
 
-function takesKeysIn(overrides: SettingOverrides): boolean {
+export function takesKeysIn(overrides: SettingOverrides): boolean {
   return Boolean(overrides['order_by']) || overrides['fair_by'] === 'key'
 }

@@ -91,3 +91,33 @@ test('a declaration whose schedules do not fit is refused, and changes nothing',
   assert.deepEqual([status, message], [409, 'TOO_MANY_SCHEDULES'])
   assert.deepEqual(await names(), ['cleanup', 'invoices'])
 })
+
+test("a schedule's key is refused unless a setting uses it", async () => {
+  const { node, send, declare, names } = await start()
+  const keyed = { ...OLD.cleanup, key: 'k' }
+  const call = { op: 'schedule', topic: 'q', id: 'own', definition: keyed }
+  const setOwn = async () => (await send('POST', '/calls', { calls: [call] })).replies[0]
+  const setNamed = () => send('PUT', '/schedule?name=named&topic=q', keyed)
+  const declareNew = (settings: object) =>
+    send('PUT', '/channel/declare?topic=new&channel=c&queue=true', {
+      settings,
+      schedules: { keyed },
+    })
+  for (const { status, message, detail } of [
+    await declare({ keyed }),
+    await setNamed(),
+    await declareNew({}),
+  ]) {
+    assert.deepEqual([status, message], [400, 'INVALID_SCHEDULE'])
+    assert.match(detail, /orders nothing/)
+  }
+  assert.equal((await setOwn()).code, 'INVALID_SCHEDULE')
+  assert.deepEqual(await names(), ['cleanup', 'invoices'])
+  assert.equal(node.broker.find('new'), undefined)
+
+  assert.equal((await declareNew({ order_by: 'key' })).status, 200)
+  await send('PUT', '/topic/settings?topic=q', { fair_by: 'key' })
+  assert.equal((await declare({ other: keyed })).status, 200)
+  assert.equal((await setNamed()).status, 200)
+  assert.equal((await setOwn()).result, 'added')
+})

@@ -250,6 +250,7 @@ void test('tsq drain moves what only its node has', async (t) => {
   const world = await PlainWorld.start(t)
   for (const line of [
     'channel create t c',
+    'topic set t order_by=key',
     'channel set t c max_attempts=3',
     'channel pause t c',
     `schedule set nightly --cron='0 2 * * *' --zone=Europe/Berlin --missed=all --max-missed=3 --key=k t '{{due}}'`,

@@ -1,4 +1,4 @@
-import { type Broker, decodeDeclared, type Steps, type TimeSlicer } from '@tsq/broker'
+import { decodeDeclared, type Steps, type TimeSlicer } from '@tsq/broker'
 import { bodyText, HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import { namesIn } from '../../declare/schedule-record.ts'
@@ -7,7 +7,9 @@ import { unreadFieldWarnings } from '../../schedules/headers.ts'
 import type { Schedules, Selector } from '../../schedules/schedules.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import type { ScheduleView } from '../../schedules/view.ts'
+import { checkScheduleKey } from '../../schedules/unused-key.ts'
 import { wildcardWarning } from '../../schedules/wildcards.ts'
+import type { KeyHost } from '../../session/unused-keys.ts'
 import { mayDeclare } from '../middleware/require-auth.ts'
 import { paramsOf } from '../params.ts'
 import { missingArg } from '../spec/parameter.ts'
@@ -25,8 +27,7 @@ const listing = paramsOf('GET /schedules')
 const showing = paramsOf('GET /schedule')
 const setting = paramsOf('PUT /schedule')
 
-export interface ScheduleHost {
-  readonly broker: Broker
+export interface ScheduleHost extends KeyHost {
   readonly schedules: ScheduleService
   readonly slicer: TimeSlicer
   readonly options: { readonly httpAuth: boolean }
@@ -109,6 +110,7 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
       if ((given['topic'] ?? topic) !== topic) {
         throw new ScheduleError('INVALID_SCHEDULE', 'the query and the body name different topics')
       }
+      await checkScheduleKey(host, topic, name, given)
       const set = async (selector: Selector): Promise<ScheduleView> => {
         const view = await schedules.set(selector, { ...given, topic })
         const added = [

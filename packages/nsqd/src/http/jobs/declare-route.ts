@@ -10,6 +10,7 @@ import {
   maxPostponeMs,
   PublishFailure,
   SettingsError,
+  takesKeysIn,
   type TimeFlags,
   warningsOf,
 } from '@tsq/broker'
@@ -31,6 +32,7 @@ import type { Values } from '../../declare/merge.ts'
 import { checkSchedules, type WantedSchedules } from '../../declare/schedules.ts'
 import { queuesBesideNew, secondChannelWarning } from '../../declare/second-channel.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
+import { checkScheduleKey } from '../../schedules/unused-key.ts'
 import { levelOf } from '../../stats/level.ts'
 import { changeLogs } from '../admin/confirmation.ts'
 import { checkSaved } from '../admin/save-timeout.ts'
@@ -115,6 +117,9 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   if (schedules !== undefined && !isKnown && !isRenewal) {
     const declared = decodeDeclared(host.broker.find(topic)?.settings.declaredFor(channel))
     await checkSchedules(schedules, topic, fields.schedules!, declared)
+    if (!takesKeysIn({ ...defaults, ...settings }))
+      for (const [name, given] of Object.entries(fields.schedules!))
+        await checkScheduleKey(host, topic, name, given)
   }
   if (isRenewal) {
     if (isKnown && !isDryRun) await declaration.renewSchedules(schedules!, fields.schedules!)

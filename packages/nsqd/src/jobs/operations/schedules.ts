@@ -19,6 +19,7 @@ import type {
 import { ScheduleError } from '../../schedules/error.ts'
 import { ADOPTED_SCHEDULES } from '../../schedules/limits.ts'
 import type { QueueSchedules } from '../../schedules/queue/queue-schedules.ts'
+import { unusedKeyError } from '../../schedules/unused-key.ts'
 import { CallError, queueOf } from '../call-error.ts'
 import { confirmed } from '../confirming.ts'
 import { andThen, type Eventually } from '../eventually.ts'
@@ -85,6 +86,9 @@ function set(host: JobHost, schedules: QueueSchedules, topic: Topic, call: NodeS
   if (repeated !== undefined) return { reply: repeated }
   if (topic.parts.some((part) => hasSeen(part, call)))
     return { reply: answer('unchanged', 'unchanged') }
+  // A schedule with progress is only moving from another node.
+  if (definition.key !== undefined && call.next === undefined && !topic.settings.takesKeys)
+    throw unusedKeyError(topic.name, call.id)
   const held = holderOf(topic, call.id)
   if (held === undefined && call.creates === false)
     return { reply: { ...absent(), has_schedules: topic.own.schedules !== undefined } }
