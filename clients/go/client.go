@@ -73,6 +73,7 @@ type Client struct {
 	warned     sync.Map // see warnOnce
 	checked    sync.Map // see checkEffects
 	checkCount atomic.Int32
+	isClosed   atomic.Bool // ends the renewal of schedules; a queue's next call resets it
 
 	lease          time.Duration
 	callTimeout    time.Duration
@@ -171,6 +172,7 @@ func (c *Client) Close() {
 		return true
 	})
 	c.warnOfUnsentSchedules()
+	c.isClosed.Store(true)
 	for _, n := range c.nodes {
 		n.disconnect()
 	}

@@ -61,7 +61,7 @@ func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[
 	if err := checkDataType(reflect.TypeFor[T]()); err != nil {
 		return err
 	}
-	return q.work(ctx, q.source(reflect.TypeFor[T]()), Handle(handler), orZero(options))
+	return q.client.work(ctx, q.source(reflect.TypeFor[T]()), Handle(handler), orZero(options))
 }
 
 // WorkByName is like [Queue.Work], with a handler for each job name. A job with another name is
@@ -89,7 +89,7 @@ func (q *Queue[T]) WorkByName(ctx context.Context, handlers Handlers, options *W
 		}
 		return unknownName(name)
 	}
-	return q.work(ctx, q.source(nil), route, orZero(options))
+	return q.client.work(ctx, q.source(nil), route, orZero(options))
 }
 
 func (q *Queue[T]) source(dataType reflect.Type) source {

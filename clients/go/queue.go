@@ -67,6 +67,7 @@ type Queue[T any] struct {
 	incarnation  atomic.Value // a string that identifies the topic, from the last declaration
 	deletions    atomic.Int64 // how often the queue was found to be missing
 	isReplicated atomic.Bool  // whether a declaration has ever shown that
+	isRenewing   atomic.Bool  // see keepRenewing
 	finishRules  finishRules
 	keys         keyUse
 	outboxIDs    recentIDs  // of the jobs that it has added in a transaction
@@ -184,6 +185,7 @@ func (q *Queue[T]) whileDeclared(send attempt) attempt {
 		if err := q.declare(ctx, n); err != nil {
 			return err
 		}
+		q.keepRenewing()
 		deletions := q.deletions.Load()
 		err := send(ctx, n)
 		if hasCode(err, "IDS_NOT_TRACKED", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND") {

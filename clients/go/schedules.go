@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"time"
+	"weak"
 )
 
 // Schedule adds a job at regular times. nsqd runs it, so no scheduler process is needed.
@@ -67,21 +68,41 @@ func (c *Client) encodeSchedule(s Schedule) (Settings, *outgoing, error) {
 	}), job, nil
 }
 
-// scheduleRenewal is how often a worker tells nsqd that it still lists its queue's schedules.
+// scheduleRenewal is how often a queue tells nsqd that it still lists its schedules.
 const scheduleRenewal = 10 * time.Second
 
-// work runs a worker. Its renewals make the declared schedules outlast the start of an older release.
-func (q *Queue[T]) work(ctx context.Context, from source, handler Handler, options WorkOptions) error {
-	if q.wanted.Schedules != nil {
-		renewing, stop := context.WithCancel(ctx)
-		defer stop()
-		go func() {
-			for sleep(renewing, scheduleRenewal); renewing.Err() == nil; sleep(renewing, scheduleRenewal) {
-				_ = q.client.call(renewing, nil, q.renewSchedules) // the worker reports an nsqd that it cannot reach
-			}
-		}()
+// keepRenewing makes the declared schedules outlast the start of an older release.
+func (q *Queue[T]) keepRenewing() {
+	if q.wanted.Schedules == nil {
+		return
 	}
-	return q.client.work(ctx, from, handler, options)
+	q.client.isClosed.Store(false)
+	if q.isRenewing.CompareAndSwap(false, true) {
+		renewLater(weak.Make(q))
+	}
+}
+
+// renewLater goes on until the queue is garbage-collected, or its client is closed and has no worker.
+// It leaves no goroutine waiting, because closing a client is optional.
+func renewLater[T any](queue weak.Pointer[Queue[T]]) {
+	time.AfterFunc(scheduleRenewal, func() {
+		q := queue.Value()
+		if q == nil {
+			return
+		}
+		isInUse := !q.client.isClosed.Load()
+		for range q.client.workers.Range {
+			isInUse = true
+		}
+		if !isInUse {
+			q.isRenewing.Store(false)
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), scheduleRenewal)
+		defer cancel()
+		_ = q.client.call(ctx, nil, q.renewSchedules) // calls and workers report an nsqd that they cannot reach
+		renewLater(queue)
+	})
 }
 
 func (q *Queue[T]) renewSchedules(ctx context.Context, n *node) error {

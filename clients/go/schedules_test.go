@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	tsq "tsq.invalid/tsq.git/clients/go"
+	"tsq.invalid/tsq.git/clients/go/tsqtest"
 )
 
 func TestSchedulesAreAddedReplacedListedAndRemoved(t *testing.T) {
@@ -42,6 +44,23 @@ func TestADeclaredScheduleTakesNoKeyThatItsQueueIgnores(t *testing.T) {
 	says(t, s.queue.Declare(background), "orders nothing")
 	s.connect(tsq.Config{}, &tsq.QueueOptions{Schedules: schedules, OrderBy: "key"})
 	equal(t, s.queue.Declare(background), nil)
+}
+
+func TestAQueueThatOnlyAddsRenewsItsSchedulesUntilItsClientIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &stage{T: t, server: tsqtest.NewServer(), refuse: func(string) string { return "" }}
+		s.rewrite = strings.NewReplacer(`"durability"`, `"incarnation":"node.1","durability"`)
+		s.connect(tsq.Config{}, &tsq.QueueOptions{Schedules: map[string]tsq.Schedule{"a": {Every: time.Hour, Data: 1}}})
+		s.add(1)
+		time.Sleep(25 * time.Second)
+		equal(t, s.sent(`"schedules"`), 3)
+		s.client.Close()
+		time.Sleep(time.Minute)
+		equal(t, s.sent(`"schedules"`), 3)
+		s.add(1)
+		time.Sleep(15 * time.Second)
+		equal(t, s.sent(`"schedules"`), 4)
+	})
 }
 
 func TestSchedulesNeedOneNodeOrReplication(t *testing.T) {

@@ -1,14 +1,16 @@
 """The schedules that a queue stores, and the renewal of those that it declares."""
 
 import asyncio
+import gc
+import threading
 from contextlib import nullcontext
 
 import pytest
 from support import Nsqd, get, until, working
 
 from tsq import AsyncQueue, Queue, RefusedError, Schedule
+from tsq._calls import renewal
 from tsq._http import shared_calls
-from tsq._worker import renewal
 from tsq.testing import FakeServer
 
 DAILY = Schedule({"user": 7}, cron="0 9 * * *", zone="Europe/Berlin", name="digest", attempts=2)
@@ -87,3 +89,20 @@ def test_a_worker_restores_the_schedule_that_an_older_release_deletes(topic, url
         until(is_stored)
         Queue(topic, url, schedules={}).declare()
         until(is_stored)
+
+
+@pytest.mark.parametrize("is_closed", [True, False])
+def test_a_queue_that_only_adds_renews_while_it_is_in_use(topic, url, monkeypatch, is_closed):
+    monkeypatch.setattr(renewal, "_INTERVAL", 0.05)
+    others = set(threading.enumerate())
+    queue = Queue(topic, url, schedules={"daily": DAILY})
+    queue.add(1)
+    [thread] = [one for one in set(threading.enumerate()) - others if one.name == "tsq-schedules"]
+    with Queue(topic, url, schedules={}) as older:
+        older.declare()
+    until(lambda: any(one["topic"] == topic for one in get(f"{url}/schedules")["schedules"]))
+    if is_closed:
+        queue.close()
+    else:
+        del queue
+    until(lambda: gc.collect() >= 0 and not thread.is_alive())

@@ -284,7 +284,7 @@ export class QueueConnector {
     consumer.on('connect', () => this.#on('doubt'))
   }
 
-  /** Tells nsqd that a running worker still lists the queue's schedules. */
+  /** Tells nsqd that a running instance still lists the queue's schedules. */
   async renewSchedules(): Promise<void> {
     const incarnations = this.#appliedOn
     if (this.#state !== 'declared' || incarnations.size === 0) return

@@ -306,13 +306,9 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
       onFailed: (error, job, isDeliberate) => this.#onFailed(error, job, isDeliberate),
       onError: (error) => this.#onError(error),
       onWarning: (text) => void this.#events.report(text, 'warning', text),
-      onClosed: () => {
-        this.#workers.delete(worker)
-        if (this.#workers.size === 0) this.#renewal?.stop()
-      },
+      onClosed: () => void this.#workers.delete(worker),
     })
     this.#workers.add(worker)
-    this.#renewal?.start()
     this.#idleListener.stop()
     this.#closedAtOnce.onStart('queue.work')
     return worker
@@ -676,6 +672,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
 
   async #disconnect(): Promise<void> {
     this.#acceptsCalls = false
+    this.#renewal?.stop()
     this.#watching.close()
     await this.#waitForCalls()
     this.#releaseClock?.()

@@ -435,7 +435,7 @@ export class Declaration {
     await declareSchedules(schedules, this.#name, wanted, this.#scheduleOwner)
   }
 
-  /** For a repeat by a running worker. */
+  /** For a repeat by a running instance. */
   renewSchedules(schedules: Schedules, wanted: WantedSchedules): Promise<void> {
     this.#earlier = this.#stored.values
     return renewSchedules(schedules, this.#name, wanted, this.#scheduleOwner)

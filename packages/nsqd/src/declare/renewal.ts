@@ -1,11 +1,11 @@
-// Keeps the schedules that a running worker declares. Without versions, nsqd cannot tell a release that
-// removes a schedule from an older one that never had it. So each worker renews its list every few
-// seconds, and a schedule lasts for as long as some worker still lists it:
+// Keeps the schedules that a running instance declares. Without versions, nsqd cannot tell a release that
+// removes a schedule from an older one that never had it. So each instance renews its list every few
+// seconds, and a schedule lasts for as long as some instance still lists it:
 //
 //   a declaration omits it ─► deleted ─► a renewal lists it ─► restored ◄─► challenged ─► deleted
 //
 // A renewal that omits a restored schedule challenges it, and one that lists it ends the challenge. So
-// nothing is written unless workers disagree. See docs/dev/schedules.md#declared-schedules.
+// nothing is written unless instances disagree. See docs/dev/schedules.md#declared-schedules.
 
 import type { DeclaredValues } from '@tsq/broker'
 
@@ -44,14 +44,14 @@ export async function renewSchedules(
       if (current !== undefined && current !== goal) continue
       await schedules.set({ name, topic }, given, sinceMs)
       await enter('restored', (declared) => withFingerprints(declared, name, [goal]))
-      owner.onChanged(`restored schedule ${name}, which a running worker lists`, false)
+      owner.onChanged(`restored schedule ${name}, which a running instance lists`, false)
     } else if (state === 'restored') {
       await enter('challenged')
     } else if (state === 'challenged' && nowMs - sinceMs > CHALLENGE_MS) {
       const current = fingerprintOf(await schedules.definitionOf(name))
       if (current !== undefined && isOwned(owner.declared(), name, current)) {
         await schedules.delete({ name, topic })
-        owner.onChanged(`deleted schedule ${name}, which no running worker lists`, false)
+        owner.onChanged(`deleted schedule ${name}, which no running instance lists`, false)
       }
       await enter('deleted', (declared) => withFingerprints(declared, name, []))
     }

@@ -20,7 +20,7 @@ import {
   withFingerprints,
 } from './schedule-record.ts'
 
-/** For at least this long after a declaration has deleted a schedule, a running worker can restore it. */
+/** For at least this long after a declaration has deleted a schedule, a running instance can restore it. */
 const RESTORABLE_MS = 3_600_000
 
 /** The rest of a declaration. */

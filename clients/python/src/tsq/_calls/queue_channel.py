@@ -18,6 +18,7 @@ from .channel import Channel
 from .effects import is_ignored, useless_key, uses_keys
 from .outgoing import settings_for
 from .reminder import remind_of_schedules
+from .renewal import Renewal
 
 Needs = frozenset[str]
 """Settings that have a cost, so that only the first job that needs one turns it on."""
@@ -43,7 +44,7 @@ class QueueChannel(Channel):
         super().__init__(transport, topic, name)
         self.settings = settings
         self._schedules = schedules
-        self.declares_schedules = schedules is not None
+        self._renewal = PerProcess(Renewal)
         self._version = {"version": version} if version else {}
         self._declare_schedules_at = 0.0
         self._incarnation: str | None = None
@@ -190,6 +191,8 @@ class QueueChannel(Channel):
             raise UnavailableError(error.code, error.detail) from error
 
     async def _declare_settings(self, needs: Needs, node: Node, waiter: Waiter) -> None:
+        if self._schedules is not None:
+            self._renewal.get().start(self)
         if node not in self._declared:
             declare = partial(self._declare_queue, node, waiter)
             await share_step((self, node, "queue"), node.url, waiter, declare)
@@ -248,7 +251,7 @@ class QueueChannel(Channel):
         self._declare_schedules_at = math.inf
 
     async def renew_schedules(self, waiter: Waiter) -> None:
-        """Tell nsqd that a running worker lists them. See docs/dev/schedules.md."""
+        """Tell nsqd that a running instance lists them. See docs/dev/schedules.md."""
 
         async def renew(node: Node, waiter: Waiter) -> None:
             if (known := self._incarnation) and await self._covers_all(node, waiter):

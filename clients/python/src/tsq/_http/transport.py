@@ -96,11 +96,14 @@ class Transport:
         self._calls = PerProcess(CallLimit)
         self.workers: PerProcess[set[Callable[[], bool]]] = PerProcess(set)
         """For each running worker, what tells whether it has been asked to stop."""
+        self.is_closed = False
+        """Ends the renewal of schedules. The queue's next call resets it."""
 
     def close(self) -> None:
         if not all(is_stopping() for is_stopping in list(self.workers.get())):
             advice = "give work() or consume() an event as stop=, and set that first"
             warn_once(f"close() and the end of a with block stop no worker; {advice}")
+        self.is_closed = True
         for node in self.nodes:
             node.close()
 

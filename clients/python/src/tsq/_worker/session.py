@@ -18,7 +18,6 @@ from .handlers import Handlers
 from .in_process import LoopRunner, ThreadRunner
 from .processes import ForkServer, ProcessRunner
 from .receiver import Receiver
-from .renewal import renewing_schedules
 from .signals import Stop, stop_on_signals
 from .worker import Worker
 
@@ -207,8 +206,7 @@ class Session:
 
     def _receive(self) -> None:
         try:
-            with renewing_schedules(self._channel):
-                Receiver(self._channel, self.worker).run()
+            Receiver(self._channel, self.worker).run()
         except BaseException as error:
             self._fail(error)
 

@@ -1,4 +1,4 @@
-// Tells nsqd that a running worker still lists its schedules. See nsqd/src/declare/renewal.ts.
+// Tells nsqd that a running instance still lists its schedules. See nsqd/src/declare/renewal.ts.
 
 import { readAs } from '../../responses/fields.ts'
 import { SCHEDULES } from '../../responses/schedules.ts'

@@ -80,7 +80,7 @@ export const CHANNELS = {
         'The `incarnation` of an earlier response. If the topic still has that incarnation, its existing declaration is not changed.',
       ),
       renew: flag(
-        'With `repeat` and `schedules`, which a running worker sends every 10 s: restores a listed schedule that a declaration without a higher `version` has deleted. It is deleted again once other workers omit it and none lists it. Nothing else is changed.',
+        'With `repeat` and `schedules`, which a running instance of a queue sends every 10 s: restores a listed schedule that a declaration without a higher `version` has deleted. It is deleted again once other instances omit it and none lists it. Nothing else is changed.',
       ),
       queue: flag(
         "Declare a job queue: adds `dedupe_by=id` and `track_ids=yes` to `settings`, and uses a `Queue`'s `defaults` if the body has none. Needs the feature `queues`.",
