@@ -56,7 +56,7 @@ func isInherited(header string, options *PublishOptions) bool {
 		return !options.ReuseID
 	case skipHeader:
 		return !options.SkipIfTaken
-	case "##id", "##once", "##due":
+	case "##id", "##once", "##due", "##due_in":
 		return false
 	}
 	return strings.HasPrefix(header, "##")

@@ -99,8 +99,9 @@ func (c *Client) newOutgoing(body []byte, options PublishOptions) (*outgoing, er
 	}
 	delete(m.headers, "##key")
 	delete(m.headers, "##id")
-	if m.at.After(time.Now()) {
+	if ahead := time.Until(m.at); ahead > 0 {
 		m.headers["##due"] = strconv.FormatInt(m.at.UnixMilli(), 10)
+		m.headers["##due_in"] = strconv.FormatInt(ahead.Milliseconds(), 10)
 	}
 	if options.Name != "" {
 		m.headers["name"] = options.Name

@@ -4,8 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	tsq "tsq.invalid/tsq.git/clients/go"
+	"tsq.invalid/tsq.git/clients/go/tsqtest"
 )
 
 func TestAddRefusesOtherContentUnderATakenID(t *testing.T) {
@@ -17,6 +20,21 @@ func TestAddRefusesOtherContentUnderATakenID(t *testing.T) {
 	equal(t, must(s.queue.Add(background, 2, &tsq.AddOptions{ID: "a", SkipIfTaken: true})).Status, tsq.StatusDuplicate)
 	_, err = s.queue.Add(background, 2, &tsq.AddOptions{SkipIfTaken: true})
 	says(t, err, "SkipIfTaken needs an ID")
+}
+
+func TestAnotherDueTimeIsRefusedButNotARetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queue := tsq.NewQueue[int](tsqtest.NewServer().Client(), "q", nil)
+		add := func(at time.Time) tsq.AddStatus {
+			added, _ := queue.Add(background, 1, &tsq.AddOptions{ID: "a", At: at})
+			return added.Status
+		}
+		first := time.Now().Add(time.Hour)
+		equal(t, add(first), tsq.StatusAdded)
+		time.Sleep(3 * time.Minute)
+		statuses := []tsq.AddStatus{add(first), add(time.Now().Add(time.Hour)), add(first.Add(time.Hour))}
+		equal(t, statuses, []tsq.AddStatus{"duplicate", "duplicate", "taken"})
+	})
 }
 
 func TestAddBulkAddsAllButTheRefusedJobs(t *testing.T) {

@@ -72,6 +72,14 @@ test('jobs in the outbox are found, replaced and cancelled', { skip }, async (t)
   assert.deepEqual(seen, ['c', 'a3'])
 })
 
+test('an add with another due time than its row in the outbox is refused', { skip }, async (t) => {
+  const { queue, transaction, within } = await setUp(t, 'tsq.due_times')
+  const inDays = (days: number): Date => new Date(Date.now() + days * DAY_MS)
+  await within('COMMIT', () => queue.add('a', { id: 'a', delay: inDays(14), transaction }))
+  assert.equal((await queue.add('a', { id: 'a', delay: inDays(14) })).status, 'duplicate')
+  await assert.rejects(queue.add('a', { id: 'a', delay: inDays(21) }), { code: 'ID_TAKEN' })
+})
+
 test('a row whose id is taken is set aside, and holds up no other', { skip }, async (t) => {
   const { broker, db, queue, seen, transaction, within, relay } = await setUp(t, 'tsq.taken')
   const jobs = [

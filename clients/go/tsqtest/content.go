@@ -9,6 +9,8 @@ import (
 	"math/big"
 	"reflect"
 	"slices"
+	"strconv"
+	"time"
 
 	tsq "tsq.invalid/tsq.git/clients/go"
 )
@@ -64,11 +66,21 @@ func withExactNumbers(value any) any {
 	return value
 }
 
+// hasOtherDueTime is false for a retry, which states either the same time again, or a time that is as far ahead.
+func hasOtherDueTime(own, earlier tsq.Headers) bool {
+	isApart := func(header string) bool {
+		a, errA := strconv.ParseInt(own[header], 10, 64)
+		b, errB := strconv.ParseInt(earlier[header], 10, 64)
+		return errA == nil && errB == nil && max(a-b, b-a) > time.Minute.Milliseconds()
+	}
+	return isApart("##due") && isApart("##due_in")
+}
+
 // statusOfRepeat says what becomes of a message whose id the earlier one holds.
 func statusOfRepeat(earlier *job, m message, own content) tsq.AddStatus {
 	source, isStated := earlier.topic.settings["dedupe_by"]
 	skips := m.Headers["##skip_if_taken"] == "true" || m.Headers["##reuse"] == "true" || isStated && source != "id"
-	if skips || reflect.DeepEqual(earlier.content, own) {
+	if skips || reflect.DeepEqual(earlier.content, own) && !hasOtherDueTime(m.Headers, earlier.Headers) {
 		return tsq.StatusDuplicate
 	}
 	return tsq.StatusTaken

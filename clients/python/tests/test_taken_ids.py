@@ -1,7 +1,9 @@
 """An id is a duplicate only of the same work, with nsqd and with a FakeServer."""
 
 import asyncio
+import time
 from contextlib import nullcontext
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -26,6 +28,18 @@ def test_a_job_with_other_content_is_refused(queue):
     assert queue.add(2, id="a", skip_if_taken=True).duplicate
     with pytest.raises(ValueError, match="skip_if_taken needs an id"):
         queue.add(2, skip_if_taken=True)
+
+
+@pytest.mark.usefixtures("either_server")
+def test_another_due_time_is_refused_but_not_a_retry(queue, monkeypatch):
+    first = datetime.now(UTC) + timedelta(days=14)
+    queue.add(1, id="a", delay=first)
+    with pytest.raises(tsq.IdTakenError):
+        queue.add(1, id="a", delay=first + timedelta(days=7))
+    later = time.time() + 600
+    monkeypatch.setattr(time, "time", lambda: later)
+    for delay in first, first + timedelta(seconds=600), timedelta(days=21):
+        assert queue.add(1, id="a", delay=delay).duplicate
 
 
 @pytest.mark.usefixtures("either_server")

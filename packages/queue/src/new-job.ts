@@ -9,6 +9,7 @@ import {
   MAX_CHILDREN,
   MAX_PRIORITY,
   RUN_TIME_HEADER,
+  dueHeaders,
   SKIP_HEADER,
 } from '@tsq/protocol'
 import { isOptions, kindOf } from '@tsq/protocol/calls'
@@ -115,11 +116,14 @@ export function deliveryOf(
 ): Pick<NewJob, 'delayMs' | 'headers'> {
   const { delay } = options
   const delayMs = delay === undefined ? undefined : delayMsOf(delay, connector.nowMs) || undefined
-  return { delayMs, headers: headersOf(options, delayMs !== undefined) }
+  return { delayMs, headers: headersOf(options, delayMs) }
 }
 
 /** Undefined for a job without any, so that it can be sent in a batch. */
-function headersOf(options: JobOptions, isDelayed: boolean): Record<string, string> | undefined {
+function headersOf(
+  options: JobOptions,
+  delayMs: number | undefined,
+): Record<string, string> | undefined {
   const { name, delay, priority = 0, attempts, retry, maxRunTime } = options
   let headers: Record<string, string> | undefined
   if (name !== undefined) {
@@ -131,7 +135,8 @@ function headersOf(options: JobOptions, isDelayed: boolean): Record<string, stri
   if (options.allowFailedChildren) headers = { ...headers, [ALLOW_FAILED_CHILDREN_HEADER]: 'true' }
   if (options.replace === 'after') headers = { ...headers, '##after': 'true' }
   // A delay counts from the job's arrival, so jobs with one due time would lose their order.
-  if (isDelayed && delay instanceof Date) headers = { ...headers, '##due': String(delay.getTime()) }
+  if (delayMs !== undefined && delay instanceof Date)
+    headers = { ...headers, ...dueHeaders(delay, delayMs) }
   if (priority !== 0) {
     checkInteger('priority', priority, -MAX_PRIORITY, MAX_PRIORITY)
     headers = { ...headers, '##priority': String(priority) }

@@ -83,9 +83,9 @@ import type {
   UpdateResult,
 } from './support-types.ts'
 import {
-  type Content,
-  contentOfJob,
-  contentOfRow,
+  type Holder,
+  holderOfJob,
+  holderOfRow,
   isDuplicateOf,
   type Taken,
   unlessTaken,
@@ -828,12 +828,12 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
     if (this.#outbox === undefined) return results
     const named = jobs.filter(({ hasGeneratedId }) => !hasGeneratedId)
     const rows = named.length === 0 ? undefined : await this.#outbox.read(named.map(({ id }) => id))
-    const written = new Map<string, Content>()
+    const written = new Map<string, Holder>()
     for (const job of named) {
       const { id, action } = job
       const row = rows?.get(id)
       if (row === undefined) continue
-      const held = written.get(id) ?? (row.isCancelled ? undefined : contentOfRow(row))
+      const held = written.get(id) ?? (row.isCancelled ? undefined : holderOfRow(row))
       if (action === 'add' && held !== undefined) {
         results.set(
           job,
@@ -842,7 +842,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
         continue
       }
       results.set(job, { id, status: 'outbox' })
-      written.set(id, contentOfJob(job))
+      written.set(id, holderOfJob(job))
     }
     const isRow = (job: NewJob): boolean => results.get(job)?.status === 'outbox'
     const rest = jobs.filter((job) => !results.has(job))

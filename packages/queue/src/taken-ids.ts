@@ -6,7 +6,10 @@ import { IdTakenError } from '@tsq/client'
 import type { JobRow } from '@tsq/outbox'
 import {
   type ChildJob,
+  DUE_HEADER,
+  DUE_IN_HEADER,
   FAMILY_HEADER,
+  isOtherDueTime,
   parseExactJson,
   parseFamily,
   SKIP_HEADER,
@@ -50,18 +53,32 @@ export function asEventError(error: unknown): unknown {
 }
 
 /** What nsqd compares of two jobs with one id. */
-export interface Content {
+interface Content {
   readonly data: unknown
   readonly name: unknown
   readonly key: unknown
   readonly children?: readonly Content[] | undefined
 }
 
-export function contentOfJob({ body, headers, key, children }: NewJob): Content {
+/** A job that holds an id. */
+export interface Holder {
+  readonly content: Content
+  readonly headers: Readonly<Record<string, unknown>>
+}
+
+export function holderOfJob(job: NewJob): Holder {
+  return { content: contentOfJob(job), headers: job.headers ?? {} }
+}
+
+export function holderOfRow(row: JobRow): Holder {
+  return { content: contentOfRow(row), headers: row.headers }
+}
+
+function contentOfJob({ body, headers, key, children }: NewJob): Content {
   return { data: dataOf(body), name: headers?.['name'], key, children: children?.map(contentOfJob) }
 }
 
-export function contentOfRow({ body = '', headers, key }: JobRow): Content {
+function contentOfRow({ body = '', headers, key }: JobRow): Content {
   const family = FAMILY_HEADER in headers ? parseFamily(body) : undefined
   const children = family?.children.map(contentOfChild)
   return { data: dataOf(family?.body ?? body), name: headers['name'], key, children }
@@ -82,9 +99,12 @@ function dataOf(body: string): unknown {
 }
 
 /** Applies nsqd's rule to an add whose id belongs to a row in the outbox, which nsqd has not seen yet. */
-export function isDuplicateOf(held: Content, job: NewJob): boolean {
+export function isDuplicateOf(held: Holder, job: NewJob): boolean {
   const { headers = {} } = job
+  if (SKIP_HEADER in headers || '##reuse' in headers) return true
+  const apart = (name: string): number => Number(headers[name]) - Number(held.headers[name])
   return (
-    SKIP_HEADER in headers || '##reuse' in headers || isDeepStrictEqual(held, contentOfJob(job))
+    isDeepStrictEqual(held.content, contentOfJob(job)) &&
+    !isOtherDueTime(apart(DUE_HEADER), apart(DUE_IN_HEADER))
   )
 }

@@ -5,12 +5,24 @@ from decimal import Decimal
 
 from ._calls.outgoing import Outgoing
 
+_DUE_HEADERS = ("##due", "##due_in")
+_DUE_TOLERANCE_MS = 60_000
+
 
 def content_of(job: Outgoing) -> object:
     """What nsqd compares: the body as a JSON value, the name, the key and the children."""
     children = None if job.children is None else [content_of(child) for child in job.children]
     key = job.key or job.headers.get("##key")
     return _value_of(job.body), job.headers.get("name"), key, children
+
+
+def has_other_due_time(job: Outgoing, earlier: Outgoing) -> bool:
+    """A retry states either the same time again, or a time that is as far ahead."""
+    try:
+        apart = [abs(int(job.headers[one]) - int(earlier.headers[one])) for one in _DUE_HEADERS]
+    except KeyError, ValueError:
+        return False
+    return min(apart) > _DUE_TOLERANCE_MS
 
 
 def _value_of(body: bytes) -> object:

@@ -15,7 +15,7 @@ from ._calls.outgoing import SKIP_HEADER, Outgoing, settings_for
 from ._calls.schedules import OPERATIONS as SCHEDULE_OPERATIONS
 from ._calls.taken_ids import Status, results_of
 from ._errors import RefusedError
-from ._fake_content import content_of
+from ._fake_content import content_of, has_other_due_time
 from ._fake_schedules import FakeSchedules
 from ._fake_updates import FakeUpdates
 from ._found import FoundJob
@@ -183,7 +183,8 @@ class FakeTopic:
         skips = SKIP_HEADER in job.headers or "##reuse" in job.headers
         if skips or self._settings.get("dedupe_by", "id") != "id":
             return "duplicate"
-        return "duplicate" if earlier.content == content_of(job) else "taken"
+        is_same = earlier.content == content_of(job) and not has_other_due_time(job, earlier.job)
+        return "duplicate" if is_same else "taken"
 
     def follow_topic(self, topic: FakeTopic) -> None:
         """For one that stands for a channel: copy the messages that it does not have yet."""

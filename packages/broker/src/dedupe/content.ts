@@ -3,18 +3,22 @@
 import {
   bodyOf,
   CHILDREN_HEADER,
+  DUE_HEADER,
+  DUE_IN_HEADER,
   extensionBytesAt,
   type Family,
   FAMILY_HEADER,
   frameBytesAt,
   HeaderFinder,
   HEADERS_AT,
+  isOtherDueTime,
   MESSAGE_BODY_OFFSET,
   parseFamily,
 } from '@tsq/protocol'
 
 import { mixHash, valueHashOf } from '../json/value-hash.ts'
 import { diskFailure } from '../log/outcomes.ts'
+import type { FoundFrame } from '../log/reading/found-frame.ts'
 import { findOne } from '../log/reading/log-reader.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 
@@ -28,6 +32,8 @@ const NAME = new HeaderFinder('name', { isRare: true })
 const KEY = new HeaderFinder('##key', { isRare: true })
 const FAMILY = new HeaderFinder(FAMILY_HEADER, { isRare: true })
 const CHILDREN = new HeaderFinder(CHILDREN_HEADER, { isRare: true })
+const DUE = new HeaderFinder(DUE_HEADER)
+const DUE_IN = new HeaderFinder(DUE_IN_HEADER, { isRare: true })
 const CHILDREN_HASH = new HeaderFinder(CHILDREN_HASH_HEADER)
 
 /**
@@ -70,12 +76,8 @@ export function hashOfChildren({ children }: Family): number {
  * @throws {PublishFailure} if the log cannot be read.
  */
 export function storedContentOf(log: TopicLog, sequence: number): number {
-  if (sequence < log.firstSequence || !log.exists(sequence)) return UNKNOWN_CONTENT
-  const found = findOne(log, sequence)
-  if (found.kind === 'gap') {
-    if (found.error !== undefined) throw diskFailure(found.error)
-    return UNKNOWN_CONTENT
-  }
+  const found = readStored(log, sequence)
+  if (found === undefined) return UNKNOWN_CONTENT
   const { bytes, start, hasHeaders } = found
   const at = start + MESSAGE_BODY_OFFSET
   const body = hasHeaders ? at + extensionBytesAt(bytes, at) : at
@@ -85,6 +87,44 @@ export function storedContentOf(log: TopicLog, sequence: number): number {
     body,
     start + frameBytesAt(bytes, start),
   )
+}
+
+/**
+ * Whether a message and a stored one both state a due time, and mean different ones.
+ *
+ * @throws {PublishFailure} if the log cannot be read.
+ */
+export function hasOtherDueTime(
+  source: Buffer,
+  headers: number,
+  body: number,
+  log: TopicLog,
+  sequence: number,
+): boolean {
+  const dueInMs = numberIn(DUE_IN, source, headers, body)
+  if (Number.isNaN(dueInMs)) return false
+  const dueMs = numberIn(DUE, source, headers, body)
+  const found = readStored(log, sequence)
+  if (found?.hasHeaders !== true) return false
+  const at = found.start + MESSAGE_BODY_OFFSET
+  const end = at + extensionBytesAt(found.bytes, at)
+  return isOtherDueTime(
+    dueMs - numberIn(DUE, found.bytes, at + HEADERS_AT, end),
+    dueInMs - numberIn(DUE_IN, found.bytes, at + HEADERS_AT, end),
+  )
+}
+
+function numberIn(header: HeaderFinder, source: Buffer, headers: number, body: number): number {
+  if (headers === body || !header.find(source, headers, body)) return NaN
+  return Number(source.toString('latin1', header.start, header.end))
+}
+
+function readStored(log: TopicLog, sequence: number): FoundFrame | undefined {
+  if (sequence < log.firstSequence || !log.exists(sequence)) return undefined
+  const found = findOne(log, sequence)
+  if (found.kind !== 'gap') return found
+  if (found.error !== undefined) throw diskFailure(found.error)
+  return undefined
 }
 
 function withLabels(hash: number, source: Buffer, headers: number, body: number): number {

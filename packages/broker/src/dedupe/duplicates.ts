@@ -19,7 +19,7 @@ import { ValueFinder } from '../json/value-finder.ts'
 import { isRerun } from '../base/repeats.ts'
 import { WarningThreshold } from '../base/warning-threshold.ts'
 import { CALL, type CallKey } from './call-keys.ts'
-import { contentOf, storedContentOf, UNKNOWN_CONTENT } from './content.ts'
+import { contentOf, hasOtherDueTime, storedContentOf, UNKNOWN_CONTENT } from './content.ts'
 import {
   CANCEL,
   cancelledBy,
@@ -176,9 +176,9 @@ export class Duplicates {
 
   /**
    * Whether the last message checked must be refused, because the message that holds its id has other
-   * content, and its publisher has not asked to skip.
+   * content or another due time, and its publisher has not asked to skip.
    *
-   * @param log has the holder. It is read only if the window lacks the holder's content.
+   * @param log has the holder. It is read only if the window lacks the holder's content, or for a due time.
    * @param isAdopted whether that is another log than the window's.
    * @throws {PublishFailure} if the log cannot be read.
    */
@@ -191,7 +191,8 @@ export class Duplicates {
     let held = holder === this.#latest && !isAdopted ? this.#latestContent : UNKNOWN_CONTENT
     if (held === UNKNOWN_CONTENT) held = storedContentOf(log, holder)
     const own = contentOf(source, headers, body, this.#end)
-    return held !== own && held !== UNKNOWN_CONTENT && own !== UNKNOWN_CONTENT
+    if (held !== own && held !== UNKNOWN_CONTENT && own !== UNKNOWN_CONTENT) return true
+    return hasOtherDueTime(source, headers, body, log, holder)
   }
 
   /** An operator who names a field has said what a duplicate is. A fallback id is only ever sent with one message. */

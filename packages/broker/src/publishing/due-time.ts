@@ -1,8 +1,8 @@
 // Hot: runs for every delayed publish with headers.
 
-import { HeaderFinder, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
+import { DUE_HEADER, HeaderFinder, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
-const DUE = new HeaderFinder('##due', { isRare: true })
+const DUE = new HeaderFinder(DUE_HEADER, { isRare: true })
 /** If `##due` and the delay differ by more than this, the publisher's clock is not trusted. */
 const TOLERANCE_MS = 60_000
 

@@ -10,8 +10,8 @@ export type OptionSetting = 'priorities' | 'message_retries'
 export interface KeyHost {
   readonly broker: Broker
   readonly lookupds?: {
-    readonly asksForSettings: boolean
-    pendingSettings(topic: Topic): Promise<void> | undefined
+    readonly asksForSettings?: boolean
+    pendingSettings?(topic: Topic): Promise<void> | undefined
   }
 }
 
@@ -54,7 +54,7 @@ function lacks(
     throw error
   }
   if (topic !== undefined && has(topic.settings, setting)) return undefined
-  return (topic && lookupds?.pendingSettings(topic)) ?? true
+  return (topic && lookupds?.pendingSettings?.(topic)) ?? true
 }
 
 function has(settings: Topic['settings'], setting: OptionSetting | 'order_by'): boolean {

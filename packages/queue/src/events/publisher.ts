@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 
 import { type KeyReading, type KeyRules, TopicKeys, valueInBody } from '@tsq/admin/api'
 import { ArgumentError, type Body, type TypedTopic } from '@tsq/client'
-import { fallbackIdOf, isBeyondOnePointer, parseExactJson } from '@tsq/protocol'
+import { dueHeaders, fallbackIdOf, isBeyondOnePointer, parseExactJson } from '@tsq/protocol'
 import { jsonText } from '@tsq/protocol/calls'
 
 import { delayMsOf } from '../arguments/delay.ts'
@@ -35,7 +35,8 @@ export class EventPublisher {
     const [id, key] = [labelOf('id', given.id), labelOf('key', given.key)]
     const { delay } = given
     const delayMs = delay === undefined ? 0 : delayMsOf(delay, this.connector.nowMs)
-    const headers = given.headers && { ...given.headers }
+    const due = delayMs > 0 && delay instanceof Date ? dueHeaders(delay, delayMs) : undefined
+    const headers = (given.headers ?? due) && { ...given.headers, ...due }
     const isTyped = typeof target !== 'string'
     const body = !isTyped && isBody(value) ? value : jsonText('the event', value, invalidBody)
 

@@ -39,6 +39,26 @@ test('a job that adds its own id with other data is told, and so is the correcti
   await assert.rejects(queue.add(5, { id: 'page' }), TAKEN)
 })
 
+test('another due time is refused, but not a retry that states the same time or distance', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open()
+  await using bus = new EventBus({ connection: broker })
+  const inMinutes = (minutes: number): Date => new Date(broker.clock!.wallMs!() + minutes * 60_000)
+  const calls = [
+    (delay: Date | string) => queue.add(1, { id: 'reminder', delay }),
+    (delay: Date | string) => bus.publish('shop', 1, { id: 'reminder', delay }),
+  ]
+  for (const call of calls) {
+    const first = inMinutes(14)
+    await call(first)
+    await broker.advance(180_000)
+    for (const delay of [first, inMinutes(14), '21m']) await call(delay)
+    for (const minutes of [7, 21]) await assert.rejects(call(inMinutes(minutes)), TAKEN)
+  }
+  const skipped = await queue.add(1, { id: 'reminder', delay: inMinutes(21), skipIfTaken: true })
+  assert.deepEqual([skipped.status, (await queue.counts()).delayed], ['duplicate', 1])
+})
+
 test('a bulk adds all other jobs, and names the refused ones', async (t) => {
   const queue = (await setUp(t)).open({ keepResults: true })
   await queue.add(0, { id: 'parent', children: [{ data: 1 }] })

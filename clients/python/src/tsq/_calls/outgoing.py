@@ -35,7 +35,7 @@ _OPTION_FOR = {
     SKIP_HEADER: "skip_if_taken",
     "##allow_failed_children": "allow_failed_children",
 }
-_WITHOUT_EFFECT = ("##id", "##once", "##due")
+_WITHOUT_EFFECT = ("##id", "##once", "##due", "##due_in")
 _MARKS_OF_RECEIVED = frozenset(["##id", "##defer", "##trace_id"])
 
 
@@ -123,6 +123,7 @@ def outgoing(job: NewJob, body: bytes) -> Outgoing:
     if isinstance(job.delay, datetime):
         if delay := seconds_until(job.delay, "delay"):
             headers["##due"] = str(round(job.delay.timestamp() * 1000))
+            headers["##due_in"] = str(round(delay * 1000))
     elif job.delay is not None:
         warn_if_timestamp(delay := max(signed_seconds_of(job.delay, "delay"), 0))
     if job.max_run_time is not None:
