@@ -72,9 +72,10 @@ test('jobs in the outbox are found, replaced and cancelled', { skip }, async (t)
   assert.deepEqual(seen, ['c', 'a3'])
 })
 
+const inDays = (days: number): Date => new Date(Date.now() + days * DAY_MS)
+
 test('an add with another due time than its row in the outbox is refused', { skip }, async (t) => {
   const { queue, transaction, within } = await setUp(t, 'tsq.due_times')
-  const inDays = (days: number): Date => new Date(Date.now() + days * DAY_MS)
   await within('COMMIT', () => queue.add('a', { id: 'a', delay: inDays(14), transaction }))
   assert.equal((await queue.add('a', { id: 'a', delay: inDays(14) })).status, 'duplicate')
   await assert.rejects(queue.add('a', { id: 'a', delay: inDays(21) }), { code: 'ID_TAKEN' })

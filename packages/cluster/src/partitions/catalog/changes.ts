@@ -102,7 +102,7 @@ export function applyChange(entry: TopicEntry, change: Change): void {
         if (channel === change.channel ? isNew : channelIn(entry, channel) === undefined)
           applyChange(entry, { kind: 'set', channel, values })
       }
-      if (isNew && change.isOfTool) channelIn(entry, change.channel!)!.isOfTool = true
+      if (isNew && change.isOfTool) channelIn(entry, change.channel)!.isOfTool = true
       if (isNew && change.start !== undefined) applyChange(entry, change.start)
       break
     case 'pause':
