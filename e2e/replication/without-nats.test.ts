@@ -13,7 +13,7 @@ const ALWAYS_LOADED = [
   'index',
   'backup/envelope',
   'detection/times',
-  'partitions/(calls/coverage|catalog/entry|catalog/seek|direct/greeting|errors|leases/response|missing-partitions)',
+  'partitions/(calls/coverage|catalog/entry|catalog/protection|catalog/seek|direct/greeting|errors|leases/response|missing-partitions)',
   'replication/(connecting|options|stats|stream/replica-streams)',
 ]
 
