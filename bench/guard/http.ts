@@ -8,7 +8,7 @@ import { cpuMicrosBetween, readCpu } from '@tsq/testing'
 import { startNsqd } from '../nsqd.ts'
 import { startable } from '../targets.ts'
 import { checkHeld } from '../workloads/check.ts'
-import type { GuardedWorkload, Runs } from './workload.ts'
+import { type GuardedWorkload, type Runs, UNSYNCED } from './workload.ts'
 
 const TOPIC = 'http'
 const BODY = 'x'.repeat(200)
@@ -61,7 +61,10 @@ function guarded(name: string, { route, batch, warmUp, measured }: Load): Guarde
   return {
     name,
     async *runs(script: string, folder: string): Runs {
-      await using nsqd = await startNsqd({ name, isPeer: false, ...startable(script, []) }, folder)
+      await using nsqd = await startNsqd(
+        { name, isPeer: false, ...startable(script, UNSYNCED) },
+        folder,
+      )
       await send(nsqd.httpPort, request, warmUp)
       for (let sent = warmUp + measured; ; sent += measured) {
         const before = readCpu(nsqd.pid)

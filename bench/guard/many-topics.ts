@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { NsqdProcess } from '@tsq/testing'
 
 import { cpuMeter } from '../partitions/costs.ts'
-import type { GuardedWorkload, Runs } from './workload.ts'
+import { type GuardedWorkload, type Runs, UNSYNCED } from './workload.ts'
 
 const COUNT = 2_000
 const STATS_REQUESTS = 10
@@ -46,7 +46,7 @@ function guarded(name: string, measure: (nsqd: NsqdProcess) => Promise<number>):
     await using nsqd = await NsqdProcess.start({
       command,
       dataPath,
-      flags: ['--ack-after=write'],
+      flags: UNSYNCED,
       killsOnDispose: true,
     })
     return (await measure(nsqd)) / COUNT

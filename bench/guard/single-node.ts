@@ -17,7 +17,7 @@ import { startWarm } from '../workloads/setup.ts'
 import { subDisk } from '../workloads/sub-disk.ts'
 import { sub } from '../workloads/sub.ts'
 import type { Measurement, RepeatableWorkload, Run, Workload } from '../workloads/workload.ts'
-import type { GuardedWorkload, Runs } from './workload.ts'
+import { type GuardedWorkload, type Runs, UNSYNCED } from './workload.ts'
 
 interface Variant {
   readonly messages?: number
@@ -28,9 +28,6 @@ interface Variant {
   readonly form?: Partial<Form>
   readonly flags?: readonly string[]
 }
-
-/** These workloads measure CPU time, which the timing of syncs would blur. */
-const UNSYNCED = ['--ack-after=write']
 
 function costOf({ values, problems }: Measurement): number {
   if (problems.length > 0) throw new Error(problems.join('; '))

@@ -17,3 +17,6 @@ export interface GuardedWorkload {
    */
   runs(nsqd: string, folder: string): Runs
 }
+
+/** The flags of a workload that measures CPU time, which the timing of syncs would blur. */
+export const UNSYNCED: readonly string[] = ['--ack-after=write']
