@@ -9,9 +9,9 @@ export const SHARED_FOR_MS = 600_000
 
 /**
  * What a new channel does with the backlog. NSQ's clients `take` it, and tsq's libraries `share` it with each other.
- * tsq's tools `copy` it, and so leave it for the application.
+ * tsq's tools `copy` it, and so leave it for the application. A topic's first queue will `claim` it, whoever has read it.
  */
-export type BacklogUse = 'take' | 'share' | 'copy'
+export type BacklogUse = 'take' | 'share' | 'copy' | 'claim'
 
 /**
  * Keeps a log's first backlog for the channels that are still to come. After an ephemeral channel or a tool's has read the backlog, it
@@ -60,7 +60,7 @@ export class FirstBacklog implements AlarmTarget {
   startOf(use: BacklogUse): number {
     // A tool must not get the messages again if it creates its channel anew.
     if (use === 'copy' && this.stored?.isCopied === true) return Infinity
-    return use === 'share' || this.sharedFrom === Infinity ? this.from : Infinity
+    return use === 'share' || use === 'claim' || this.sharedFrom === Infinity ? this.from : Infinity
   }
 
   /**
@@ -73,7 +73,7 @@ export class FirstBacklog implements AlarmTarget {
     if (stored?.sharedUntilMs !== undefined) return
     const kept = waiting ? { from: Math.min(this.from, waiting.from), end: waiting.end } : stored
     if (kept === undefined) return
-    if (use === 'take') {
+    if (use === 'take' || use === 'claim') {
       // As in NSQ, this channel takes what it has got. An ephemeral one has not got what is kept here.
       if (isDurable) this.clear()
     } else if (isDurable && use === 'share') {

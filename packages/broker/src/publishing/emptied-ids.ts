@@ -18,6 +18,22 @@ export function freeUnreleasedIds(part: EmptiedPart, from: number, to: number): 
 }
 
 /**
+ * Frees the ids of the messages that a topic's first queue does not get, so that adding them again is no duplicate.
+ * `track_ids` may still be off.
+ *
+ * @param start where the queue's channel was asked to begin.
+ */
+export function freeMissedIds({ intake, log, removals, traits }: EmptiedPart, start: number): void {
+  if (!traits.appliesTopicSettings) return
+  // A later `dedupe_by` or `dedupe_for` would also find the ids of history.
+  const oldest = Math.min(intake.oldestRecentSequence, log.firstSequence)
+  const first = Math.max(start, log.firstSequence)
+  if (oldest < first) removals.free([[oldest, first]])
+  if (intake.oldestRecentSequence < Infinity)
+    removals.free([...log.holes.inside(first, log.endSequence)])
+}
+
+/**
  * Calls `discard`, which empties, moves or deletes a channel. Frees the ids of the messages that were
  * waiting there before and are gone after. They are saved in `topic.json` before the channel's next checkpoint.
  *

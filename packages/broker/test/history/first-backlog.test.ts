@@ -147,3 +147,41 @@ test('to make room on a full disk, the log gives up only what a durable channel 
     assert.deepEqual(consume(broker, 'billing'), left)
   }
 })
+
+test('a first queue gets a backlog that is being shared', () => {
+  const broker = withBacklog()
+  consume(broker, 'audit')
+  assert.deepEqual(consume(broker, 'workers', 'claim'), bodies(1, 3))
+})
+
+test('a first queue gets what another channel has yet to read, but no history', () => {
+  const broker = withBacklog()
+  broker.topic('t').changeSettings({ retain_for: '1h' })
+  consume(broker, 'archive', 'take')
+  broker.publishAndRun('t', 'unread')
+  assert.deepEqual(consume(broker, 'workers', 'claim'), ['unread'])
+})
+
+for (const first of ['archive', 'tail#ephemeral']) {
+  test(`a first queue gets the messages whose ids are taken, although ${first} has finished them`, () => {
+    const broker = new ManualBroker(freshFiles())
+    broker.topic('t').changeSettings({ dedupe_by: 'body' })
+    broker.publishAndRun('t', 'before')
+    assert.deepEqual(consume(broker, first, 'take'), ['before'])
+    passSegments(broker, first)
+    assert.deepEqual(consume(broker, 'other', 'take'), [])
+    assert.deepEqual(consume(broker, 'workers', 'claim'), ['before', 'later'])
+  })
+}
+
+test('a first queue frees the ids of the messages that are gone, and no others', () => {
+  const broker = new ManualBroker(freshFiles())
+  broker.topic('t').changeSettings({ dedupe_by: 'body' })
+  broker.publishAndRun('t', 'gone')
+  broker.topic('t').empty()
+  broker.publishAndRun('t', 'kept')
+  assert.deepEqual(consume(broker, 'workers', 'claim'), ['kept'])
+  broker.publishAndRun('t', 'kept')
+  broker.publishAndRun('t', 'gone')
+  assert.deepEqual(consume(broker, 'workers'), ['gone'])
+})

@@ -78,6 +78,8 @@ export class Declaration {
   /** Whether `partitions` is more than a default. Only then does a later declaration try it again. */
   #statesPartitions = false
   #isOfQueue = false
+  /** Whether it makes the topic a queue. See docs/dev/delivery.md#the-backlog-of-the-first-channel. */
+  #isOfFirstQueue = false
   /** The incarnation that the client has named, if this node did not know it at first. */
   #unknownIncarnation: string | undefined
   /** Whether a write has shown that the declaration is a repeat after all. */
@@ -311,6 +313,13 @@ export class Declaration {
     return new Set(refused.flatMap(({ names }) => names))
   }
 
+  /** Call this for each plan up to the one that gives the topic its settings, since a write may bring news from the catalog. */
+  #noteFirstQueue(): void {
+    const { settings } = this.topic
+    const wasQueue = settings.isDamaged || (settings.isDeclared && DECLARED in settings.view().own)
+    this.#isOfFirstQueue = this.#isOfQueue && !wasQueue && !isEphemeralName(this.#channel)
+  }
+
   /** Also creates the channel. A dry run only throws what would be refused. */
   async applySettings(given: Wanted, isDryRun = false): Promise<void> {
     const stated = Object.keys(given.settings)
@@ -373,17 +382,19 @@ export class Declaration {
       await this.#recordVersion(stated.filter((name) => name !== 'filter'))
     // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
     if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))
-      await this.#write(this.#channel, () => ({
-        change: this.topic.channels.has(this.#channel)
+      await this.#write(this.#channel, () => {
+        this.#noteFirstQueue()
+        const change = this.topic.channels.has(this.#channel)
           ? {}
-          : this.#valuesAtCreation(select(wanted, (name) => name === 'filter')),
-        warnings: [],
-      }))
+          : this.#valuesAtCreation(select(wanted, (name) => name === 'filter'))
+        return { change, warnings: [] }
+      })
     try {
       await this.#write(undefined, (topic) => {
         // The catalog may have brought the queue since, from a node that has just joined.
         if (wantsPartitions && !this.#mayPartition)
           throw new ResizeFailed('the queue exists already')
+        this.#noteFirstQueue()
         return planTopic(topic)
       })
     } catch (error) {
@@ -478,7 +489,12 @@ export class Declaration {
       const warnings: string[] = []
       await coordinator.operations.change(
         this.#name,
-        { kind: 'set', channel, values },
+        {
+          kind: 'set',
+          channel,
+          values,
+          ...(isMissing && this.#isOfFirstQueue && { isOfFirstQueue: true }),
+        },
         { ifVersion, isStrict: this.#statesPartitions, warn: (text) => void warnings.push(text) },
       )
       if (values['partitions'])
@@ -492,7 +508,8 @@ export class Declaration {
   #writeLocally(channel: ChannelName | undefined, values: Values): void {
     const { topic } = this
     if (channel !== undefined && !topic.channels.has(channel)) {
-      topic.channel(channel, undefined, this.#isOfQueue ? 'take' : 'share')
+      const use = this.#isOfFirstQueue ? 'claim' : this.#isOfQueue ? 'take' : 'share'
+      topic.channel(channel, undefined, use)
       this.isChanged = true
     }
     if (Object.keys(values).length > 0) {

@@ -131,4 +131,53 @@ for (const [name, kind] of Object.entries(SETUPS).filter(([, { grows }]) => !gro
       assert.deepEqual(got, { archive, jobs: ORDERS, events: ORDERS })
     })
   })
+
+  test(`${name}: a topic's first queue gets the earlier jobs, whoever has subscribed first`, async () => {
+    await preload()
+    const process = new Process(SEED)
+    await process.run(async () => {
+      await using setup = await SimulatedSetup.start(process, kind)
+      await using bus = new EventBus({ connection: setup.queue })
+      for (const topic of ['audited', 'archived']) {
+        if (kind.layout === 'partitioned') {
+          const admin = new Admin(setup.admin)
+          await admin.setTopicSettings(topic, { partitions: 3 })
+          admin.close()
+        }
+        const got = { other: [] as number[], jobs: [] as number[], second: [] as number[] }
+        const publish = (order: number) => bus.publish(topic, order, { id: `order-${order}` })
+        for (const order of ORDERS.slice(0, 2)) await publish(order)
+        await using archiver = new Consumer({
+          ...setup.client,
+          topic,
+          channel: 'archive',
+          maxInFlight: 12,
+          userAgent: 'nsq_to_file/1.3.0 go-nsq/1.1.0',
+        })
+        if (topic === 'archived')
+          archiver.run(({ body }) => void got.other.push(Number(body.toString())))
+        else
+          bus.consume<number>(topic, 'audit', ({ data }) => void got.other.push(data), {
+            concurrency: 12,
+          })
+        await process.loop.sleep(20_000)
+        for (const order of ORDERS.slice(2)) await publish(order)
+        await process.loop.sleep(20_000)
+        await using queue = new Queue<number>(topic, { connection: setup.queue })
+        queue.work(({ data }) => void got.jobs.push(data), { concurrency: 12 })
+        await process.loop.sleep(20_000)
+        await using second = new Queue<number>(topic, {
+          connection: setup.queue,
+          channel: 'second',
+        })
+        second.on('warning', (message) =>
+          assert.match(message, /now has channel second|not partitioned/),
+        )
+        second.work(({ data }) => void got.second.push(data), { concurrency: 12 })
+        await process.loop.sleep(20_000)
+        for (const list of Object.values(got)) list.sort((a, b) => a - b)
+        assert.deepEqual(got, { other: ORDERS, jobs: ORDERS, second: [] }, topic)
+      }
+    })
+  })
 }

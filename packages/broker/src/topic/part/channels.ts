@@ -7,7 +7,7 @@ import type { ChannelContext, ChannelHost } from '../../channel/host.ts'
 import type { BacklogUse } from '../../history/first-backlog.ts'
 import { moveTo, ResolvedPosition } from '../../history/positions.ts'
 import { Watcher } from '../../part/watcher.ts'
-import { freeDiscardedIds, freeUnreleasedIds } from '../../publishing/emptied-ids.ts'
+import { freeDiscardedIds, freeMissedIds, freeUnreleasedIds } from '../../publishing/emptied-ids.ts'
 import type { PartHost } from '../part-host.ts'
 import type { PartCore } from './core.ts'
 import { applyTtlAfter } from './ttl.ts'
@@ -58,6 +58,7 @@ export class PartChannels {
     const keptFrom = Math.min(
       this.#earlyChannels?.has(name) === false ? part.cleaner.keptFrom : Infinity,
       part.firstBacklog.startOf(use),
+      use === 'claim' ? this.#oldestInUse : Infinity,
     )
     const hasMissed = part.releasedSequence > Math.max(keptFrom, part.log.firstSequence)
     const isLate = hasMissed && isDurable
@@ -76,6 +77,7 @@ export class PartChannels {
     // If the first channel starts at a later position, nobody will receive the backlog before that
     // position, so free those messages' ids.
     if (takesFromStart && wasUnclaimed) freeUnreleasedIds(part, createdAt, channel.cursor)
+    if (use === 'claim') freeMissedIds(part, Math.min(keptFrom, createdAt))
     part.saver.addChannel(channel)
     if (!isWatchingName(name)) {
       const end = part.fanout.endSequence
@@ -86,12 +88,21 @@ export class PartChannels {
     return channel
   }
 
+  /** The oldest message whose id is taken, or that a durable channel has yet to read. Earlier ones are history. */
+  get #oldestInUse(): number {
+    let oldest = this.#part.intake.oldestRecentSequence
+    for (const { isEphemeral, cursor } of this.#part.channels.values())
+      if (!isEphemeral) oldest = Math.min(oldest, cursor)
+    return oldest
+  }
+
   /** What a new channel does with the messages that waited for the first one. */
   #useOfBacklog(name: ChannelName, asked: BacklogUse): BacklogUse {
     const { isEphemeral, kind, settings } = this.#part
     if (isEphemeral || isKeptTopic(this.#part.name)) return 'take'
     // The leader of a partition is not told which client on another node wants an ephemeral channel.
     if (kind === 'partition' && isEphemeralName(name)) return 'copy'
+    if (asked === 'claim') return asked
     const use = settings.declaredFor(name) === undefined ? asked : 'share'
     // A queue's jobs are for its own channel.
     return use === 'share' && settings.isDeclared && !isEphemeralName(name) ? 'take' : use

@@ -129,10 +129,12 @@ function applyChannels(target: Target, entry: TopicEntry, since: number): void {
   if (entry.paused !== undefined && entry.paused.version > since) {
     target.setPaused(entry.paused.value)
   }
-  for (const { name, created = 0, paused, settings, isOfTool } of entry.channels) {
+  for (const { name, created = 0, paused, settings, isOfTool, isOfFirstQueue } of entry.channels) {
     const versions = [paused, ...Object.values(settings)].map((one) => one?.version ?? 0)
     if (created === 0 || Math.max(created, ...versions) <= since) continue
-    const channel = owner.channel(name, undefined, isOfTool ? 'copy' : 'take')
+    // A log that has had the channel before must not give it finished jobs again.
+    const claims = isOfFirstQueue && created > (ownOf(target).catalogVersion ?? 0)
+    const channel = owner.channel(name, undefined, claims ? 'claim' : isOfTool ? 'copy' : 'take')
     if (paused !== undefined && paused.version > since && paused.value !== channel.isPaused) {
       owner.setChannelPaused(channel, paused.value)
     }

@@ -40,6 +40,8 @@ export type Change =
       readonly kind: 'set'
       readonly channel?: ChannelName | undefined
       readonly values: Settings
+      /** See `ChannelEntry.isOfFirstQueue`. Applied only if the channel is new. */
+      readonly isOfFirstQueue?: true | undefined
       /** Channels to create together with the topic's settings, as for `create`. */
       readonly initial?: ReadonlyMap<ChannelName, Settings> | undefined
     }
@@ -114,6 +116,8 @@ export function applyChange(entry: TopicEntry, change: Change): void {
         scope.settings[name] = { value, version }
       }
       if (change.channel === undefined) removeImplied(entry, change.values)
+      else if (isNew && change.isOfFirstQueue)
+        channelIn(entry, change.channel)!.isOfFirstQueue = true
       break
     case 'empty':
     case 'seek':

@@ -126,7 +126,11 @@ export const OPERATION = object<Operation>({
   keepsUnread: 'keepsUnread',
 })
 
-const CHANNEL = object<ChannelEntry>({ ...SCOPE, isOfTool: 'isOfTool' })
+const CHANNEL = object<ChannelEntry>({
+  ...SCOPE,
+  isOfTool: 'isOfTool',
+  isOfFirstQueue: 'isOfFirstQueue',
+})
 
 const ENTRY = object<TopicEntry>({
   ...SCOPE,

@@ -43,6 +43,8 @@ export interface ChannelEntry extends Scope {
   readonly name: ChannelName
   /** Set if one of tsq's tools has created it. Each partition then leaves its first backlog for the application. */
   isOfTool?: true | undefined
+  /** Set if it was created for the topic's first queue. Each log then gives it the jobs that were published before. */
+  isOfFirstQueue?: true | undefined
 }
 
 export interface Partition {
