@@ -5,16 +5,20 @@
 //   a declaration omits it ─► deleted ─► a renewal lists it ─► restored ◄─► challenged ─► deleted
 //
 // A renewal that omits a restored schedule challenges it, and one that lists it ends the challenge. So
-// nothing is written unless instances disagree. See docs/dev/schedules.md#declared-schedules.
+// nothing is written unless instances disagree. In the same way, a renewal with another definition contests
+// a schedule, and replaces it unless some instance still lists the present one.
+// See docs/dev/schedules.md#declared-schedules.
 
 import type { DeclaredValues } from '@tsq/broker'
 
+import { ScheduleError } from '../schedules/error.ts'
 import type { Schedules } from '../schedules/schedules.ts'
 import {
   type Dispute,
   disputesIn,
   fingerprintOf,
   isOwned,
+  namesIn,
   withDispute,
   withFingerprints,
 } from './schedule-record.ts'
@@ -55,5 +59,62 @@ export async function renewSchedules(
       }
       await enter('deleted', (declared) => withFingerprints(declared, name, []))
     }
+  }
+  const declared = owner.declared()
+  const names = new Set(namesIn(declared))
+  const disputes = new Map(disputesIn(declared))
+  for (const [name, definition] of Object.entries(wanted)) {
+    const dispute = disputes.get(name)
+    if (!names.has(name) || (dispute !== undefined && dispute.state !== 'contested')) continue
+    const given = { ...definition, topic }
+    const goal = fingerprintOf(schedules.parse(name, given))
+    if (dispute !== undefined || !isOwned(declared, name, goal))
+      await contest(schedules, { name, given, goal, sinceMs: dispute?.sinceMs }, owner)
+  }
+}
+
+/** A running instance's definition of a schedule. */
+interface Contest {
+  readonly name: string
+  readonly given: WantedSchedules[string] & { readonly topic: string }
+  /** The fingerprint of `given`. */
+  readonly goal: string | undefined
+  /** Since when no instance has listed the present definition, if one has listed another. */
+  readonly sinceMs: number | undefined
+}
+
+async function contest(
+  schedules: Schedules,
+  { name, given, goal, sinceMs }: Contest,
+  owner: ScheduleOwner,
+): Promise<void> {
+  const current = fingerprintOf(await schedules.definitionOf(name))
+  const nowMs = owner.nowMs()
+  // A declaration may have deleted the schedule meanwhile, and that record must stay.
+  const stateIn = (all: DeclaredValues) => new Map(disputesIn(all)).get(name)?.state
+  const end = (all: DeclaredValues): DeclaredValues =>
+    stateIn(all) === 'contested' ? withDispute(all, name, undefined) : all
+  // What an operator has edited or deleted stays so.
+  if (current === goal || current === undefined || !isOwned(owner.declared(), name, current)) {
+    if (sinceMs !== undefined) await owner.record(end)
+  } else if (sinceMs === undefined) {
+    await owner.record((all) =>
+      stateIn(all) === undefined
+        ? withDispute(all, name, { state: 'contested', sinceMs: nowMs })
+        : all,
+    )
+  } else if (nowMs - sinceMs > CHALLENGE_MS) {
+    // As in a declaration, an interruption must leave the schedule owned with either definition.
+    await owner.record((all) => withFingerprints(all, name, [current, goal]))
+    let kept = goal
+    try {
+      await schedules.set({ name, topic: given.topic }, given)
+      owner.onChanged(`changed schedule ${name} to the definition of the running instances`, false)
+    } catch (error) {
+      if (!(error instanceof ScheduleError)) throw error
+      owner.warnings.push(`schedule ${name} is not changed: ${error.message}`)
+      kept = fingerprintOf(await schedules.definitionOf(name)) === goal ? goal : current
+    }
+    await owner.record((all) => withFingerprints(end(all), name, [kept]))
   }
 }

@@ -12,7 +12,7 @@ const SEPARATOR = ' '
 
 /** See `renewal.ts`. */
 export interface Dispute {
-  readonly state: 'deleted' | 'restored' | 'challenged'
+  readonly state: 'deleted' | 'restored' | 'challenged' | 'contested'
   /** Unix ms. */
   readonly sinceMs: number
 }

@@ -84,6 +84,46 @@ test('a renewal undoes neither an operator nor a higher version, and deletes not
   assert.deepEqual(await names(), [])
 })
 
+const HOURLY = { cleanup: { every: '1h', body: 'cleanup' } }
+
+test("an older release's definition lasts until no running instance lists it", async () => {
+  const { node, send, declare, renew, run } = await start()
+  const shown = async () => JSON.stringify((await send('GET', '/schedule?name=cleanup')).definition)
+  await declare(HOURLY)
+  const hourly = await shown()
+  await declare(OLD)
+  const daily = await shown()
+  assert.notEqual(daily, hourly)
+  for (const workers of [
+    [HOURLY, OLD],
+    [OLD, HOURLY],
+  ]) {
+    await run(...workers)
+    await renew(HOURLY)
+    assert.equal(await shown(), daily, 'releases that run side by side change nothing')
+  }
+  await run(HOURLY)
+  assert.equal(await shown(), hourly)
+  const { revision } = node.broker.find('q')!.settings
+  await run(HOURLY)
+  assert.equal(node.broker.find('q')!.settings.revision, revision, 'agreeing workers write nothing')
+  await declare(OLD)
+  assert.equal(await shown(), daily, 'the declarations still own the schedule')
+})
+
+test("a renewal keeps an operator's definition, and that of a higher version", async () => {
+  for (const isOperator of [true, false]) {
+    const { send, declare, run } = await start()
+    const shown = async () => (await send('GET', '/schedule?name=cleanup')).definition
+    if (isOperator) await send('PUT', '/schedule?name=cleanup&topic=q', { every: '2h', body: 'x' })
+    else await declare(OLD, 2)
+    const before = await shown()
+    assert.ok(before)
+    await run(HOURLY)
+    assert.deepEqual(await shown(), before)
+  }
+})
+
 test('a declaration whose schedules do not fit is refused, and changes nothing', async () => {
   const { declare, names } = await start()
   const many = Array.from({ length: 1_001 }, (_, i) => [`s${i}`, OLD.cleanup])
