@@ -109,6 +109,9 @@ describe('Admin', { concurrency: true }, () => {
       await deadLetter(admin, targets, 6)
       const wrong = [
         { ids: [] },
+        { ids: undefined },
+        { publishId: undefined, limit: 100 },
+        { where: undefined, why: undefined },
         { ids: [''] },
         { where: '' },
         { where: 'id=1' },
@@ -118,15 +121,21 @@ describe('Admin', { concurrency: true }, () => {
         1,
       ]
       for (const options of wrong) {
-        await assert.rejects(admin.dropDeadLetters('orders', 'billing', options as never), {
-          code: 'INVALID_ARGUMENT',
-        })
+        for (const method of ['dropDeadLetters', 'returnDeadLetters'] as const)
+          await assert.rejects(admin[method]('orders', 'billing', options as never), {
+            code: 'INVALID_ARGUMENT',
+          })
       }
       await assert.rejects(admin.deleteChannel('orders', undefined as never), {
         code: 'INVALID_ARGUMENT',
       })
       assert.equal(
-        (await admin.returnDeadLetters('orders', 'billing', { where: 'json:/id=3' })).count,
+        (
+          await admin.returnDeadLetters('orders', 'billing', {
+            ids: undefined,
+            where: 'json:/id=3',
+          })
+        ).count,
         1,
       )
       for (const dryRun of [true, false]) {

@@ -29,7 +29,11 @@ export function settlingDead(
 ): RehearsedChange<Settled> {
   const { topic, channel, isQueue } = target
   const { subject, dead } = wordsOf(target)
-  const { letters, error, ...options } = selection
+  const { letters, error, ...given } = selection
+  // `Admin` refuses a selector that is undefined. The commands and the web UI have checked theirs.
+  const options: Omit<SettleDeadLettersOptions, 'dryRun'> = Object.fromEntries(
+    Object.entries(given).filter(([, value]) => value !== undefined),
+  )
   const settle = (part: SettleDeadLettersOptions): Promise<Settled> =>
     admin[`${verb}DeadLetters`](topic, channel, { ...options, ...part })
   const run = async (dryRun: boolean): Promise<Settled> => {

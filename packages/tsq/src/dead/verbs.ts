@@ -130,7 +130,7 @@ function settling(verb: 'return' | 'drop', done: string): Verb {
       `mail workers --error='Error: no mailbox for *'`,
     ],
     notes: [
-      `Without ids or a selection flag, all current dead letters of the channel are ${done}, and a script needs \`--yes\`. Other channels are not affected.`,
+      `Without ids or a selection flag, all current dead letters of the channel are ${done}, and a script needs \`--yes\`, even with \`--limit\`. Other channels are not affected.`,
       `The exit code is 1 if an id matches no dead letter, or its dead letter has to stay. Those of the other ids are still ${done}.`,
       ...(verb === 'return'
         ? [
@@ -144,7 +144,7 @@ function settling(verb: 'return' | 'drop', done: string): Verb {
       if (error === '') throw new UsageError('--error needs the ERROR of a group')
       if (error !== undefined && (ids ?? why) !== undefined)
         throw new UsageError('--error cannot be combined with ids or --why')
-      const isForAll = (ids ?? where ?? why ?? error ?? limit) === undefined
+      const isForAll = (ids ?? where ?? why ?? error) === undefined
       const takesLatest = verb === 'return' && (where ?? why) === undefined
       let kept: string[] = []
       let fewest = 0
@@ -166,7 +166,9 @@ function settling(verb: 'return' | 'drop', done: string): Verb {
           if (!isForAll || !isUnconfirmed(call.options)) return change
           // A wrong topic or channel is reported first.
           await change.dryRun()
-          throw refusalOfAll(`${verb} all dead letters of ${topic}/${channel}`)
+          throw refusalOfAll(
+            `${verb} ${limit === undefined ? 'all' : `up to ${limit}`} dead letters of ${topic}/${channel}`,
+          )
         },
         lines: (result) => [
           ...perNode(

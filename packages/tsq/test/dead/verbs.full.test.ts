@@ -116,12 +116,13 @@ test('tsq dead drop honours or refuses every selector', async (t) => {
   const nsqd = await startNsqd(t)
   const big = '{"id":9007199254740993}'
   await makeDeadLetters(nsqd, ['first', '{"id":9007199254740992}', big])
-  const drop = (word: string) => run(nsqd, 'dead drop', 'orders', 'billing', word)
+  const drop = (...words: string[]) => run(nsqd, 'dead drop', 'orders', 'billing', ...words)
   for (const word of ['', ',', '--where=', '--why=', '--limit=0', '--where=id=7', '--why=bored']) {
     assert.equal((await drop(word))[0], 2, word)
   }
   assert.match((await drop('--dry-run'))[1], /^3 messages .*\ndry run/)
-  assert.deepEqual(await drop('--limit=1'), [0, '1 message dropped, 2 left'])
+  assert.match((await drop('--limit=1'))[1], /this would drop up to 1 dead letters/)
+  assert.deepEqual(await drop('--limit=1', '--yes'), [0, '1 message dropped, 2 left'])
   assert.deepEqual(await drop('--where=json:/id=9007199254740992'), [0, '1 message dropped'])
   const { count, letters } = JSON.parse(
     (await run(nsqd, 'dead list', 'orders', 'billing', '--json'))[1],

@@ -120,7 +120,7 @@ test('a reused id returns only its latest dead job, and cancel says how to delet
   assert.deepEqual([job?.state, job?.data], ['waiting', 3])
   assert.match(await run('dead return mail workers sync --publish-id'), /^1: .*a later message has/)
   assert.equal((await queue.counts()).dead, 2)
-  await run('dead drop mail workers --limit=1')
+  await run('dead drop mail workers --limit=1 --yes')
   assert.match(await run('dead return mail workers sync'), /^1: .*1 dead letter, and a later/)
   assert.deepEqual(await queue.counts(), { waiting: 1, delayed: 0, running: 0, dead: 1 })
 })

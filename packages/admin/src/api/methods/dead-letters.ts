@@ -1,3 +1,4 @@
+import { invalid } from '../arguments.ts'
 import { hasTakenAll, listDeadLetters, settleDeadLetters } from '../operations/dead-letters.ts'
 import type {
   DeadLetterList,
@@ -20,6 +21,16 @@ const SETTLE_OPTIONS = [
   'timeLimitMs',
   'dryRun',
 ] as const
+
+const SELECTORS = ['ids', 'publishId', 'where', 'why'] as const
+
+/** Refuses options that select every dead letter only because a variable was undefined. */
+function checkSelection(options: SettleDeadLettersOptions): SettleDeadLettersOptions {
+  const unset = SELECTORS.find((name) => name in options)
+  if (unset !== undefined && SELECTORS.every((name) => options[name] === undefined))
+    invalid(`${unset} is undefined: give it a value, or leave it out to select all dead letters`)
+  return options
+}
 
 /** The methods of `Admin` that list, return and drop dead letters. */
 export abstract class DeadLetterMethods extends MessageMethods {
@@ -48,7 +59,7 @@ export abstract class DeadLetterMethods extends MessageMethods {
       'repeat',
       { topic, channel, options },
       SETTLE_OPTIONS,
-      (op) => settleDeadLetters(op, 'return', topic, channel, options),
+      (op) => settleDeadLetters(op, 'return', topic, channel, checkSelection(options)),
       this[RUNNER].perNode(topic, options),
       (result) => hasTakenAll(result, options),
     )
@@ -64,7 +75,7 @@ export abstract class DeadLetterMethods extends MessageMethods {
       'alone',
       { topic, channel, options },
       SETTLE_OPTIONS,
-      (op) => settleDeadLetters(op, 'drop', topic, channel, options),
+      (op) => settleDeadLetters(op, 'drop', topic, channel, checkSelection(options)),
       this[RUNNER].perNode(topic, options),
       (result) => hasTakenAll(result, options),
     )
