@@ -88,7 +88,7 @@ const HOURLY = { cleanup: { every: '1h', body: 'cleanup' } }
 
 test("an older release's definition lasts until no running instance lists it", async () => {
   const { node, send, declare, renew, run } = await start()
-  const shown = async () => JSON.stringify((await send('GET', '/schedule?name=cleanup')).definition)
+  const shown = async () => (await send('GET', '/schedule?name=cleanup')).every
   await declare(HOURLY)
   const hourly = await shown()
   await declare(OLD)
@@ -114,7 +114,7 @@ test("an older release's definition lasts until no running instance lists it", a
 test("a renewal keeps an operator's definition, and that of a higher version", async () => {
   for (const isOperator of [true, false]) {
     const { send, declare, run } = await start()
-    const shown = async () => (await send('GET', '/schedule?name=cleanup')).definition
+    const shown = async () => (await send('GET', '/schedule?name=cleanup')).every
     if (isOperator) await send('PUT', '/schedule?name=cleanup&topic=q', { every: '2h', body: 'x' })
     else await declare(OLD, 2)
     const before = await shown()
