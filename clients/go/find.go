@@ -97,7 +97,7 @@ func (q *Queue[T]) Find(ctx context.Context, id string) (*FoundJob[T], error) {
 
 func (q *Queue[T]) viewOf(ctx context.Context, id string) (*jobView, error) {
 	call := q.newCall("find", id)
-	call.MaxBytes = wholeBody
+	call.MaxBytes, call.Headers = wholeBody, true
 	found, err := q.askByID(ctx, call)
 	if err != nil {
 		return nil, err

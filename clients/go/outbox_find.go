@@ -16,21 +16,25 @@ const selectRows = `SELECT coalesce(json_agg(json_build_object('key', key, 'body
 FROM %s WHERE topic = $1::text AND id = $2::text`
 
 // selectSetAside returns the latest job with an id that the relay has set aside, as a list of one or none.
-const selectSetAside = `SELECT coalesce((SELECT json_build_array(json_build_object('key', key, 'body', body, 'name', headers ->> 'name', 'reason', reason, 'failed', failed_at))
+const selectSetAside = `SELECT coalesce((SELECT json_build_array(json_build_object('key', key, 'body', body, 'name', headers ->> 'name', 'due', headers ->> '##due', 'reason', reason, 'failed', failed_at))
 FROM %s WHERE topic = $1::text AND id = $2::text AND headers -> '##cancel' IS NULL ORDER BY seq DESC LIMIT 1), '[]')::text`
 
 // clockSkew is how far the clock that dates a job may be ahead of the database's.
 const clockSkew = time.Second
 
+// dueTolerance is how close two due times must be for nsqd to take them for the same.
+const dueTolerance = time.Minute
+
 // A setAsideRow is a job that the relay has moved to the table of failed rows, and nsqd has never received.
 type setAsideRow struct {
 	Key, Body, Name, Reason string
+	Due                     string // the header ##due
 	Failed                  time.Time
 }
 
 // check fails unless nsqd's job is the row's own, or was added after the row was set aside.
 func (r *setAsideRow) check(job *jobView) error {
-	if r == nil || timeOf(job.Added).After(r.Failed.Add(clockSkew)) || r.hasContentOf(job) {
+	if r == nil || timeOf(job.Added).After(r.Failed.Add(clockSkew)) || r.hasContentOf(job) && !r.statesOtherTime(job) {
 		return nil
 	}
 	return &ResultError{job.ID, ReasonNotFound, `the relay has set it aside (see "tsq outbox status"): ` + r.Reason}
@@ -40,6 +44,17 @@ func (r *setAsideRow) hasContentOf(job *jobView) bool {
 	var own, found any
 	return job.Children == nil && job.Name == r.Name && job.Key == r.Key &&
 		decodeData([]byte(r.Body), &own) == nil && decodeData(job.body(), &found) == nil && reflect.DeepEqual(own, found)
+}
+
+// statesOtherTime reads the job's header, because its own due time changes with its state.
+func (r *setAsideRow) statesOtherTime(job *jobView) bool {
+	var headers struct {
+		Due json.Number `json:"##due"`
+	}
+	_ = json.Unmarshal([]byte(job.HeadersJSON), &headers) // an invalid header states no time
+	held, heldErr := headers.Due.Int64()
+	own, ownErr := strconv.ParseInt(r.Due, 10, 64)
+	return heldErr == nil && ownErr == nil && max(own-held, held-own) > dueTolerance.Milliseconds()
 }
 
 type storedRow struct {

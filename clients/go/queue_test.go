@@ -245,6 +245,20 @@ func TestADirectCallIsRefusedIfItCouldOvertakeTheOutbox(t *testing.T) {
 	equal(t, must(named.Cancel(background, must(named.Add(background, 4, nil)).ID)), true)
 }
 
+func TestARowThatWasSetAsideForItsDueTimeHidesTheEarlierJob(t *testing.T) {
+	s, first := newStage(t, &tsq.QueueOptions{KeepResults: true}), time.Now().Add(time.Hour)
+	must(s.queue.Add(background, 1, &tsq.AddOptions{ID: "a", At: first}))
+	setAside := func(due time.Time) tsq.Tx {
+		row := fmt.Sprintf(`[{"body":"1","due":"%d","reason":"ID_TAKEN","failed":%q}]`, due.UnixMilli(), time.Now().Format(time.RFC3339Nano))
+		return tsq.Pgx(&pgxTx{rows: "[]", setAside: pgxRow(row)})
+	}
+	tx := setAside(first.Add(time.Hour))
+	_, err := s.queue.FindTx(background, tx, "a")
+	says(t, err, "set it aside")
+	says(t, s.queue.WatchTx(background, tx, "a", func(*tsq.FoundJob[int]) bool { return false }), "set it aside")
+	equal(t, *must(s.queue.FindTx(background, setAside(first), "a")).Data, 1)
+}
+
 func TestAnOversizedRowIsRefusedBeforeItIsWritten(t *testing.T) {
 	s, tx, large := newStage(t, nil), &pgxTx{}, strings.Repeat("x", 1<<20)
 	_, err := tsq.NewQueue[string](s.client, "q", nil).AddTx(background, tsq.Pgx(tx), large, nil)

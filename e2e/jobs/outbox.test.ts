@@ -98,6 +98,29 @@ test('a row whose id is taken is set aside, and holds up no other', { skip }, as
   assert.deepEqual(rows, [{ body: '"other"', code: 'ID_TAKEN' }])
 })
 
+test('a row that was set aside for its due time hides the earlier job', { skip }, async (t) => {
+  const table = 'tsq.aside_due'
+  const { broker, db, transaction, within, relay } = await setUp(t, table)
+  const options = { connection: broker, keepResults: true, outbox: { db, table } }
+  await using queue = new Queue<string>('reminders', options)
+  queue.work(({ data }) => data)
+  const [first, second] = [14, 21].map((days) => new Date(Date.now() + days * DAY_MS))
+  const id = 'r'
+  await queue.add('a', { id, delay: first })
+  await within('COMMIT', () => queue.add('a', { id, delay: second, transaction }))
+  await relay()
+  const setAside = { reason: 'not_found', message: /set it aside.*another due time/ }
+  const calls = [() => queue.result(id), () => queue.find(id), () => queue.watch(id).next()]
+  for (const call of calls) await assert.rejects(call, setAside)
+
+  await queue.promote(id)
+  await using direct = new Queue<string>('reminders', { connection: broker, keepResults: true })
+  assert.equal(await direct.result(id), 'a')
+  for (const call of calls) await assert.rejects(call, setAside)
+  await queue.add('a', { id, delay: second, reuseId: true })
+  assert.deepEqual((await queue.find(id))?.due, second)
+})
+
 test('no call answers with the earlier job for one that was set aside', { skip }, async (t) => {
   const table = 'tsq.aside'
   const { broker, db, transaction, within, relay } = await setUp(t, table)

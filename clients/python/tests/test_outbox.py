@@ -1,6 +1,7 @@
 """Adding in a transaction, with real drivers and a real relay."""
 
 import asyncio
+from datetime import UTC, datetime, timedelta
 from functools import partial
 
 import asyncpg
@@ -121,6 +122,21 @@ def test_no_call_answers_with_the_earlier_job_for_one_that_was_set_aside(
         db.execute(f"UPDATE {outbox_table}_failed SET failed_at = failed_at - interval '1 minute'")
         queue.add("March", id="a", reuse_id=True, transaction=db)
         assert queue.result("a", transaction=db) == "March"
+
+
+def test_a_row_that_was_set_aside_for_its_due_time_hides_the_earlier_job(
+    postgres, outbox_table, topic, url
+):
+    queue = Queue(topic, url, keep_results=True, outbox_table=outbox_table)
+    first, second = (datetime.now(UTC) + timedelta(days=days) for days in (14, 21))
+    queue.add(1, id="a", delay=first)
+    with psycopg.connect(postgres, autocommit=True) as db:
+        queue.add(1, id="a", delay=second, transaction=db)
+        for call in queue.result, queue.find, lambda id, **given: next(queue.watch(id, **given)):
+            with pytest.raises(ResultError, match=r"set it aside.*another due time"):
+                call("a", transaction=db)
+        Queue(topic, url).add(1, id="a", delay=second, replace=True)
+        assert abs(queue.find("a", transaction=db).due - second) < timedelta(seconds=1)
 
 
 def test_a_missing_table_names_the_option(postgres, topic, url, caplog):

@@ -40,6 +40,8 @@ export interface SetAsideRow {
   readonly key: string | null
   readonly name: string | null
   readonly body: string | null
+  /** The header `##due`. */
+  readonly due: string | null
   readonly reason: string
   /** By the database's clock. */
   readonly failedMs: number
@@ -163,7 +165,7 @@ export class OutboxJobs {
   /** The latest job with this id that was set aside. Rows move here from the outbox, so read that first. */
   async readSetAside(id: string): Promise<SetAsideRow | undefined> {
     const table = `${this.#table}_failed`
-    const text = `SELECT key, headers ->> 'name' AS name, body, reason,
+    const text = `SELECT key, headers ->> 'name' AS name, headers ->> '##due' AS due, body, reason,
         (extract(epoch FROM failed_at) * 1000)::float8 AS "failedMs"
       FROM ${quoted(table)}
       WHERE topic = $1::text AND id = $2::text AND headers -> '##cancel' IS NULL ORDER BY seq DESC LIMIT 1`

@@ -6,7 +6,7 @@ export const DUE_HEADER = '##due'
 export const DUE_IN_HEADER = '##due_in'
 
 /** A caller may compute its due time a while before the call. */
-const TOLERANCE_MS = 60_000
+export const DUE_TOLERANCE_MS = 60_000
 
 export function dueHeaders(due: Date, delayMs: number): Record<string, string> {
   return { [DUE_HEADER]: String(due.getTime()), [DUE_IN_HEADER]: String(delayMs) }
@@ -17,5 +17,5 @@ export function dueHeaders(due: Date, delayMs: number): Record<string, string> {
  * that is as far ahead. Each argument is the difference between their values, or NaN if one lacks it.
  */
 export function isOtherDueTime(dueApartMs: number, dueInApartMs: number): boolean {
-  return Math.abs(dueApartMs) > TOLERANCE_MS && Math.abs(dueInApartMs) > TOLERANCE_MS
+  return Math.abs(dueApartMs) > DUE_TOLERANCE_MS && Math.abs(dueInApartMs) > DUE_TOLERANCE_MS
 }

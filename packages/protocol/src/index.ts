@@ -35,7 +35,13 @@ export {
   RECORDS_SUFFIX,
 } from './names.ts'
 export type { ChannelName, TopicName } from './names.ts'
-export { DUE_HEADER, DUE_IN_HEADER, dueHeaders, isOtherDueTime } from './due-times.ts'
+export {
+  DUE_HEADER,
+  DUE_IN_HEADER,
+  DUE_TOLERANCE_MS,
+  dueHeaders,
+  isOtherDueTime,
+} from './due-times.ts'
 export { formatIndexes, ID_TAKEN, parseTakenIds, SKIP_HEADER, takenIdsText } from './taken-ids.ts'
 export { CHANGING_PARTITIONS, isFatalErrorCode, ProtocolError, USE_ANOTHER_NODE } from './errors.ts'
 export type { ErrorCode } from './errors.ts'

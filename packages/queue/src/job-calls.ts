@@ -25,9 +25,9 @@ const MAX_PAGE = 1_000
 const STATES = ['pending', 'waiting', 'delayed', 'running', 'dead', 'finished']
 const STATE_ADVICE = 'an active job is running, a failed one dead, and a completed one finished'
 
-export function findJob(connector: QueueConnector, id: string): Promise<Answer> {
+export function findJob(connector: QueueConnector, id: string, headers?: true): Promise<Answer> {
   const { topic, channel, maxMessageBytes } = connector
-  return connector.call({ op: 'find', topic, channel, id, max_bytes: maxMessageBytes })
+  return connector.call({ op: 'find', topic, channel, id, max_bytes: maxMessageBytes, headers })
 }
 
 export function changeJob(

@@ -203,7 +203,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
       isInOutbox: rows && (async (id) => (await rows.read([id])).has(id)),
       checkNotSetAside: async (id) => {
         const row = await rows?.readSetAside(id)
-        const job = row && (await findJob(this.#connector, id)).job
+        const job = row && (await findJob(this.#connector, id, true)).job
         if (row && job) checkNotSetAside(name, row, job)
       },
     })
@@ -381,7 +381,9 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
   async #findBesideOutbox(id: string): Promise<JobAnswer | FoundJob> {
     const row = (await this.#outbox!.read([id])).get(id)
     if (row === undefined || row.isCancelled) {
-      const answer = await (row ? this.#despiteCancellation(id) : findJob(this.#connector, id))
+      const answer = await (row
+        ? this.#despiteCancellation(id)
+        : findJob(this.#connector, id, true))
       const setAside = answer.job && (await this.#outbox!.readSetAside(id))
       if (setAside) checkNotSetAside(this.name, setAside, answer.job)
       return answer
@@ -406,7 +408,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
 
   /** What `find` will say once the relay has applied the job's cancellation. */
   async #despiteCancellation(id: string): Promise<JobAnswer> {
-    const answer = await findJob(this.#connector, id)
+    const answer = await findJob(this.#connector, id, true)
     const { job, scope } = answer
     if (job?.state !== 'waiting' && job?.state !== 'delayed') return answer
     if (job.running === undefined) return { outcome: 'absent', scope, result: 'not_found' }

@@ -19,7 +19,7 @@ const DELAY_TOO_LONG = /header ##defer \d+ out of range 0-(\d+)/
 const KEY_UNUSED = /the key orders nothing/
 const TOO_BIG = /message too big \d+ > (\d+)/
 
-const TAKEN = `${ID_TAKEN}: the id is taken by a message with other content; give the row another id, or add the header ${SKIP_HEADER} to skip it, ##replace to replace the pending job, or ##reuse if the id is free once its job has ended`
+const TAKEN = `${ID_TAKEN}: the id is taken by a message with other content or another due time; give the row another id, or add the header ${SKIP_HEADER} to skip it, ##replace to replace the pending job, or ##reuse if the id is free once its job has ended`
 
 /** A row that is in neither list stays in the outbox. */
 export interface BatchResult {

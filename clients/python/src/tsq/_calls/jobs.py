@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from functools import partial
 
 from .._errors import RefusedError, TsqError
-from .._found import FoundJob
+from .._found import FoundJob, read_found
 from .._http.node import MessagesRefused, Node
 from .._http.shared_calls import send_call
 from .._http.waiting import AsyncWaiter, Waiter
@@ -159,23 +159,30 @@ class Jobs:
         return status
 
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
-        found = await self.latest(waiter, id, transaction)
-        if found is None or found.state == "outbox" or transaction is None:
+        found = await self._latest(waiter, id, transaction)
+        if not isinstance(found, dict):
             return found
         if set_aside := await self.outbox.find_set_aside(waiter, transaction, id):
             set_aside.check(found)
-        return found
+        return read_found(found)
 
     async def latest(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
         """Like `find`, but without regard to the jobs that were set aside."""
+        found = await self._latest(waiter, id, transaction)
+        return read_found(found) if isinstance(found, dict) else found
+
+    async def _latest(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | Json | None:
+        """A job that a failed row may hide is returned as nsqd shows it."""
+        if transaction is None:
+            return await operations.find(self, waiter, id)
         # A row is deleted only after nsqd has its job, so in this order a job cannot be missed.
-        row = None if transaction is None else await self.outbox.find(waiter, transaction, id)
+        row = await self.outbox.find(waiter, transaction, id)
         if row is not None and row.state == "outbox":
             return row
-        found = await operations.find(self, waiter, id)
-        if row is not None and found is not None and found.state in ("waiting", "delayed"):
-            return found.running  # Its cancellation is on the way.
-        return found
+        view = await operations.view_of(self, waiter, id)
+        if row is not None and view is not None and view["state"] in ("waiting", "delayed"):
+            view = view.get("running")  # Its cancellation is on the way.
+        return view
 
     async def cancel_in(self, waiter: Waiter, transaction: object, id: str) -> None:
         self._channel.declare_soon(frozenset())
@@ -210,7 +217,7 @@ class Jobs:
         if await self.outbox.has_job(id, transaction, waiter):
             return True
         if set_aside := await self.outbox.find_set_aside(waiter, transaction, id):
-            set_aside.check(await operations.find(self, waiter, id))
+            set_aside.check(await operations.view_of(self, waiter, id))
         return False
 
     async def locate(self, waiter: Waiter, find: Json) -> tuple[Node, bool]:

@@ -53,6 +53,13 @@ async def find(server: Server, waiter: Waiter, id: str) -> FoundJob | None:
     return read_found(reply["job"]) if "job" in reply else None
 
 
+async def view_of(server: Server, waiter: Waiter, id: str) -> Json | None:
+    """A job as nsqd shows it, with its headers."""
+    call = {"op": "find", "id": id, "max_bytes": _WHOLE_BODY, "headers": True}
+    view: Json | None = (await server.answer(waiter, call)).get("job")
+    return view
+
+
 async def change(
     server: Server, waiter: Waiter, operation: str, id: object, **options: object
 ) -> Outcome:

@@ -11,12 +11,12 @@ from datetime import UTC, datetime
 from typing import Any
 
 from .._errors import ResultError
-from .._found import ChildCounts, FoundJob
+from .._found import ChildCounts, FoundJob, read_found
 from .._http.waiting import AsyncWaiter, Waiter
 from .._models import Json, encode_json
 from .._runtime import log, printable
 from .children import family_in
-from .outgoing import Outgoing
+from .outgoing import DUE_TOLERANCE_MS, Outgoing
 
 DEFAULT_TABLE = "tsq_outbox"
 _TABLE = re.compile(r"([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,55}")
@@ -59,14 +59,17 @@ class SetAside:
     """A job that the relay has moved to the table of failed rows, and nsqd has never received."""
 
     def __init__(self, id: str, row: Json) -> None:
-        self._job = _job_of(id, row, row["headers"] or {})
+        self._headers: Json = row["headers"] or {}
+        self._job = _job_of(id, row, self._headers)
         self._reason = printable(row["reason"])
         self._failed: float = row["failed"]
 
-    def check(self, found: FoundJob | None) -> None:
+    def check(self, view: Json | None) -> None:
         """Raise unless nsqd's job is this one, or was added after this one was set aside."""
-        content = _content_of(self._job)
-        if found is None or (content is not None and content == _content_of(found)):
+        if view is None:
+            return
+        found, content = read_found(view), _content_of(self._job)
+        if content and content == _content_of(found) and not self._states_other_time(view):
             return
         if found.added and found.added.timestamp() > self._failed + _CLOCK_SKEW_SECONDS:
             return
@@ -74,6 +77,14 @@ class SetAside:
         error = ResultError(self._job.id, "not_found", detail)
         error._set_aside = self._job
         raise error
+
+    def _states_other_time(self, view: Json) -> bool:
+        """The job's own `due` would not do, because it changes with the job's state."""
+        held = json.loads(view.get("headers_json", "{}"))
+        try:
+            return abs(int(self._headers["##due"]) - int(held["##due"])) > DUE_TOLERANCE_MS
+        except KeyError, TypeError, ValueError:
+            return False
 
 
 def _content_of(job: FoundJob) -> str | None:

@@ -19,6 +19,8 @@ from .._runtime import running_job, warn_once
 from .data import encode_data
 
 SKIP_HEADER = "##skip_if_taken"
+DUE_TOLERANCE_MS = 60_000
+"""nsqd takes two due times that are this close for the same."""
 _SETTING_FOR = {
     "##priority": "priorities",
     "##max_attempts": "message_retries",
