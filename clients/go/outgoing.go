@@ -99,9 +99,10 @@ func (c *Client) newOutgoing(body []byte, options PublishOptions) (*outgoing, er
 	}
 	delete(m.headers, "##key")
 	delete(m.headers, "##id")
-	if ahead := time.Until(m.at); ahead > 0 {
+	// A time that has passed is sent too, since nsqd compares it with that of the id's holder.
+	if !m.at.IsZero() {
 		m.headers["##due"] = strconv.FormatInt(m.at.UnixMilli(), 10)
-		m.headers["##due_in"] = strconv.FormatInt(ahead.Milliseconds(), 10)
+		m.headers["##due_in"] = strconv.FormatInt(m.at.UnixMilli()-time.Now().UnixMilli(), 10)
 	}
 	if options.Name != "" {
 		m.headers["name"] = options.Name

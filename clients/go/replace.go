@@ -108,12 +108,19 @@ func applyChanges(stored *jobView, job outgoing, changesPriority bool) (*outgoin
 	if json.Unmarshal([]byte(stored.HeadersJSON), &headers) != nil || !isText(headers["##id"], job.id) {
 		return nil, replacement{}, fmt.Errorf("tsq: the job %s cannot be updated, since it was added without an id of its own", job.id)
 	}
+	keepsDueTime := job.wait == 0 && job.at.IsZero()
 	maps.DeleteFunc(headers, func(name string, _ json.RawMessage) bool {
+		if name == "##due" || name == "##due_in" {
+			return !keepsDueTime
+		}
 		return !describesJob(name) || name == "##priority" && changesPriority
 	})
-	if job.wait == 0 && job.at.IsZero() && stored.State == Delayed {
+	if keepsDueTime && stored.State == Delayed {
 		job.at = timeOf(stored.Due)
 		headers["##due"] = fmt.Appendf(nil, `"%d"`, stored.Due)
+		if headers["##due_in"] == nil { // otherwise a retry of the add is recognized by it
+			headers["##due_in"] = fmt.Appendf(nil, `"%d"`, time.Until(job.at).Milliseconds())
+		}
 	}
 	for name, value := range job.headers {
 		headers[name], _ = json.Marshal(value) // a string cannot fail

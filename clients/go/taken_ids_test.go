@@ -32,8 +32,14 @@ func TestAnotherDueTimeIsRefusedButNotARetry(t *testing.T) {
 		first := time.Now().Add(time.Hour)
 		equal(t, add(first), tsq.StatusAdded)
 		time.Sleep(3 * time.Minute)
-		statuses := []tsq.AddStatus{add(first), add(time.Now().Add(time.Hour)), add(first.Add(time.Hour))}
-		equal(t, statuses, []tsq.AddStatus{"duplicate", "duplicate", "taken"})
+		for range 2 {
+			statuses := []tsq.AddStatus{add(first), add(time.Now().Add(time.Hour)), add(first.Add(time.Hour)), add(time.Now())}
+			equal(t, statuses, []tsq.AddStatus{"duplicate", "duplicate", "taken", "taken"})
+			equal(t, must(queue.Update(background, "a", tsq.Changes[int]{Attempts: 2})), tsq.ResultUpdated)
+		}
+		time.Sleep(2 * time.Hour)
+		statuses := []tsq.AddStatus{add(first), add(time.Now()), add(time.Now().Add(-24 * time.Hour))}
+		equal(t, statuses, []tsq.AddStatus{"duplicate", "duplicate", "duplicate"})
 	})
 }
 

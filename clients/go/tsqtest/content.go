@@ -68,12 +68,20 @@ func withExactNumbers(value any) any {
 
 // hasOtherDueTime is false for a retry, which states either the same time again, or a time that is as far ahead.
 func hasOtherDueTime(own, earlier tsq.Headers) bool {
-	isApart := func(header string) bool {
-		a, errA := strconv.ParseInt(own[header], 10, 64)
-		b, errB := strconv.ParseInt(earlier[header], 10, 64)
-		return errA == nil && errB == nil && max(a-b, b-a) > time.Minute.Milliseconds()
+	due, ahead, isStated := dueTimeIn(own)
+	heldDue, heldAhead, isHeldStated := dueTimeIn(earlier)
+	distance := func(a, b int64) int64 { return max(a-b, b-a) }
+	apart := min(distance(due, heldDue), distance(ahead, max(heldAhead, 0)))
+	if ahead <= 0 { // this means "at once", which also suits a holder that is due by then
+		apart = min(heldAhead, heldDue-(due-ahead))
 	}
-	return isApart("##due") && isApart("##due_in")
+	return isStated && isHeldStated && apart > time.Minute.Milliseconds()
+}
+
+func dueTimeIn(headers tsq.Headers) (due, ahead int64, isStated bool) {
+	due, dueErr := strconv.ParseInt(headers["##due"], 10, 64)
+	ahead, aheadErr := strconv.ParseInt(headers["##due_in"], 10, 64)
+	return due, ahead, dueErr == nil && aheadErr == nil
 }
 
 // statusOfRepeat says what becomes of a message whose id the earlier one holds.

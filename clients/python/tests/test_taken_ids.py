@@ -34,12 +34,29 @@ def test_a_job_with_other_content_is_refused(queue):
 def test_another_due_time_is_refused_but_not_a_retry(queue, monkeypatch):
     first = datetime.now(UTC) + timedelta(days=14)
     queue.add(1, id="a", delay=first)
-    with pytest.raises(tsq.IdTakenError):
-        queue.add(1, id="a", delay=first + timedelta(days=7))
+    for days in -15, -14, 7:
+        with pytest.raises(tsq.IdTakenError):
+            queue.add(1, id="a", delay=first + timedelta(days=days))
     later = time.time() + 600
     monkeypatch.setattr(time, "time", lambda: later)
+    assert queue.update("a", priority=1) == "updated"
+    with pytest.raises(tsq.IdTakenError):
+        queue.add(1, id="a", delay=first + timedelta(days=7))
     for delay in first, first + timedelta(seconds=600), timedelta(days=21):
         assert queue.add(1, id="a", delay=delay).duplicate
+
+
+@pytest.mark.usefixtures("either_server")
+def test_a_time_that_has_passed_is_a_duplicate_of_a_job_that_is_due(queue, monkeypatch):
+    now = datetime.now(UTC)
+    queue.add(1, id="now", delay=now)
+    queue.add(1, id="later", delay=now + timedelta(minutes=5))
+    monkeypatch.setattr(time, "time", lambda: now.timestamp() + 600)
+    for id in "now", "later":
+        for minutes in -60, 5, 10:
+            assert queue.add(1, id=id, delay=now + timedelta(minutes=minutes)).duplicate
+        with pytest.raises(tsq.IdTakenError):
+            queue.add(1, id=id, delay=now + timedelta(hours=1))
 
 
 @pytest.mark.usefixtures("either_server")

@@ -116,13 +116,13 @@ export function deliveryOf(
 ): Pick<NewJob, 'delayMs' | 'headers'> {
   const { delay } = options
   const delayMs = delay === undefined ? undefined : delayMsOf(delay, connector.nowMs) || undefined
-  return { delayMs, headers: headersOf(options, delayMs) }
+  return { delayMs, headers: headersOf(connector, options) }
 }
 
 /** Undefined for a job without any, so that it can be sent in a batch. */
 function headersOf(
+  connector: QueueConnector,
   options: JobOptions,
-  delayMs: number | undefined,
 ): Record<string, string> | undefined {
   const { name, delay, priority = 0, attempts, retry, maxRunTime } = options
   let headers: Record<string, string> | undefined
@@ -135,8 +135,9 @@ function headersOf(
   if (options.allowFailedChildren) headers = { ...headers, [ALLOW_FAILED_CHILDREN_HEADER]: 'true' }
   if (options.replace === 'after') headers = { ...headers, '##after': 'true' }
   // A delay counts from the job's arrival, so jobs with one due time would lose their order.
-  if (delayMs !== undefined && delay instanceof Date)
-    headers = { ...headers, ...dueHeaders(delay, delayMs) }
+  // A time that has passed is sent too, since nsqd compares it with that of the id's holder.
+  if (delay instanceof Date)
+    headers = { ...headers, ...dueHeaders(delay.getTime(), connector.nowMs) }
   if (priority !== 0) {
     checkInteger('priority', priority, -MAX_PRIORITY, MAX_PRIORITY)
     headers = { ...headers, '##priority': String(priority) }

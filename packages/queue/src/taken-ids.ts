@@ -102,9 +102,12 @@ function dataOf(body: string): unknown {
 export function isDuplicateOf(held: Holder, job: NewJob): boolean {
   const { headers = {} } = job
   if (SKIP_HEADER in headers || '##reuse' in headers) return true
-  const apart = (name: string): number => Number(headers[name]) - Number(held.headers[name])
   return (
     isDeepStrictEqual(held.content, contentOfJob(job)) &&
-    !isOtherDueTime(apart(DUE_HEADER), apart(DUE_IN_HEADER))
+    !isOtherDueTime(...dueTimeIn(headers), ...dueTimeIn(held.headers))
   )
+}
+
+function dueTimeIn(headers: Holder['headers']): [dueMs: number, dueInMs: number] {
+  return [Number(headers[DUE_HEADER]), Number(headers[DUE_IN_HEADER])]
 }

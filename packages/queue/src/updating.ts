@@ -3,7 +3,7 @@
 // Otherwise it could bring back a job that has run or was cancelled, or undo another update.
 
 import type { OutboxJobs } from '@tsq/outbox'
-import { parseExactJson, RUN_TIME_HEADER } from '@tsq/protocol'
+import { DUE_HEADER, DUE_IN_HEADER, parseExactJson, RUN_TIME_HEADER } from '@tsq/protocol'
 
 import { JOB_ADVICE } from './arguments/advice.ts'
 import { familyInRow } from './children.ts'
@@ -56,20 +56,14 @@ export async function updateRow(
     const row = (await outbox.read([id])).get(id)
     if (row === undefined) return undefined
     if (row.isCancelled) return 'not_found'
-    const keepsDelay = changes.delay === undefined
-    const delayMs = keepsDelay ? row.delayMs || undefined : changed.delayMs
+    const delayMs = changes.delay === undefined ? row.delayMs || undefined : changed.delayMs
     // The job is due already. A replacement could only make it run twice.
     if (changesOnlyDelay && delayMs === undefined && row.delayMs === 0) return 'outbox'
     if (familyInRow(row) !== undefined) refuse(`job ${id} ${IN_FAMILY}`)
     await validateFor?.(row.headers['name'])
     const body = changes.data === undefined ? row.body : changed.body
     if (body === undefined) refuse(`job ${id} has binary data, so an update must replace that too`)
-    const kept = keptOf(
-      row.headers,
-      changes,
-      keepsDelay && delayMs ? ['##added', '##due'] : ['##added'],
-    )
-    const headers = { ...kept, ...changed.headers }
+    const headers = { ...keptOf(row.headers, changes, ['##added']), ...changed.headers }
     if (!(await outbox.replaceRow(row, { id, key: row.key, body, delayMs, headers }))) continue
     if (row.delayMs === 0 && delayMs === undefined) onMoved?.(row.key)
     return 'outbox'
@@ -105,12 +99,15 @@ export function updateJob(
     await validateFor?.(job.name)
     const due = job.state === 'delayed' && job.due !== undefined ? new Date(job.due) : undefined
     const { delayMs, headers: timing } = deliveryOf(connector, { delay: changes.delay ?? due })
+    const kept = keptOf(headers, changes)
+    // A retry of the add is recognized by how far ahead that call's time was.
+    const ahead = DUE_IN_HEADER in kept && { [DUE_IN_HEADER]: kept[DUE_IN_HEADER] }
     const replacement = {
       ...replacementOf(connector, {
         id,
         key: job.key,
         delayMs,
-        headers: { ...keptOf(headers, changes), ...changed.headers, ...timing },
+        headers: { ...kept, ...changed.headers, ...timing, ...ahead },
       }),
       ...(keepsData ? { body: job.body, body_base64: job.body_base64 } : { body: changed.body }),
       if_id: job.message_id,
@@ -134,6 +131,7 @@ function keptOf(
   also: readonly string[] = [],
 ): object {
   const kept = new Set<string>(['##ttl', ...also])
+  if (changes.delay === undefined) kept.add(DUE_HEADER).add(DUE_IN_HEADER)
   for (const [option, header] of Object.entries(HEADER_FOR))
     if (changes[option as keyof JobChanges] === undefined) kept.add(header)
   const all = Object.entries(headers)

@@ -3,10 +3,9 @@
 import json
 from decimal import Decimal
 
-from ._calls.outgoing import Outgoing
+from ._calls.outgoing import DUE_TOLERANCE_MS, Outgoing
 
 _DUE_HEADERS = ("##due", "##due_in")
-_DUE_TOLERANCE_MS = 60_000
 
 
 def content_of(job: Outgoing) -> object:
@@ -19,10 +18,13 @@ def content_of(job: Outgoing) -> object:
 def has_other_due_time(job: Outgoing, earlier: Outgoing) -> bool:
     """A retry states either the same time again, or a time that is as far ahead."""
     try:
-        apart = [abs(int(job.headers[one]) - int(earlier.headers[one])) for one in _DUE_HEADERS]
+        due, ahead = (int(job.headers[name]) for name in _DUE_HEADERS)
+        held_due, held_ahead = (int(earlier.headers[name]) for name in _DUE_HEADERS)
     except KeyError, ValueError:
         return False
-    return min(apart) > _DUE_TOLERANCE_MS
+    if ahead <= 0:  # This means "at once", which also suits a holder that is due by then.
+        return min(held_ahead, held_due - (due - ahead)) > DUE_TOLERANCE_MS
+    return min(abs(due - held_due), abs(ahead - max(held_ahead, 0))) > DUE_TOLERANCE_MS
 
 
 def _value_of(body: bytes) -> object:

@@ -354,7 +354,8 @@ class FakeTopic:
         body = call["body"].encode() if "body" in call else b64decode(call["body_base64"])
         headers = json.loads(call.get("headers_json", "{}"))
         delay = call.get("delay_ms", 0) / 1000
-        if "##due" in headers:  # The server's clock is not the one that has given `delay_ms`.
+        # The server's clock is not the one that has given `delay_ms`.
+        if delay and "##due" in headers:
             delay = max(int(headers["##due"]) / 1000 - self._clock.now, 0)
         earlier, entry.state = entry.job, "replaced"
         self._append(

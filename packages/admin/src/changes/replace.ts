@@ -1,6 +1,14 @@
 // Replaces a pending job: with a new message, or with an edited copy of itself.
 
-import { isPendingState, type JobAnswer, type JobView, parseExactJson } from '@tsq/protocol'
+import {
+  DUE_HEADER,
+  DUE_IN_HEADER,
+  dueHeaders,
+  isPendingState,
+  type JobAnswer,
+  type JobView,
+  parseExactJson,
+} from '@tsq/protocol'
 
 import type { Admin } from '../api/admin.ts'
 import { invalid } from '../api/arguments.ts'
@@ -16,7 +24,7 @@ import type { Applied, Change, Target } from './types.ts'
 const BODY_BYTES = 64 * 1024
 
 /** What `Queue` stores of a job's options. */
-const KEPT_HEADERS = new Set(['##priority', '##max_attempts', '##retry', '##max_run_time', '##ttl'])
+const KEPT_HEADERS = ['##priority', '##max_attempts', '##retry', '##max_run_time', '##ttl']
 
 const LOSES_PLACE = 'it loses its place, and waits behind the others'
 
@@ -150,8 +158,13 @@ function dueText(due: number): string {
 
 function inheritedFrom(job: JobView, newDelayMs: number | undefined): ReplaceOptions {
   const due = dueOf(job, newDelayMs)
-  const delayMs = Math.max(0, due - Date.now())
-  const headers = { ...keptHeaders(job), ...(delayMs > 0 && { '##due': String(Math.round(due)) }) }
+  const now = Date.now()
+  const delayMs = Math.max(0, due - now)
+  const kept = keptHeaders(job, newDelayMs === undefined && isEditable(job))
+  const timing = (delayMs > 0 || newDelayMs !== undefined) && dueHeaders(Math.round(due), now)
+  // A retry of the add is recognized by how far ahead that call's time was.
+  const ahead = DUE_IN_HEADER in kept && { [DUE_IN_HEADER]: kept[DUE_IN_HEADER] }
+  const headers = { ...kept, ...timing, ...ahead }
   return { delayMs, headers, key: job.key }
 }
 
@@ -184,11 +197,13 @@ function jsonProblem(text: string): string | undefined {
 }
 
 /** The other headers that begin with `##` describe one publish, and not the job. */
-function keptHeaders({ headers_json: json = '{}' }: JobView): Record<string, unknown> {
+function keptHeaders(
+  { headers_json: json = '{}' }: JobView,
+  keepsDueTime: boolean,
+): Record<string, unknown> {
   const all = Object.entries(parseExactJson(json) as object)
-  return Object.fromEntries(
-    all.filter(([name]) => !name.startsWith('##') || KEPT_HEADERS.has(name)),
-  )
+  const kept = keepsDueTime ? [...KEPT_HEADERS, DUE_HEADER, DUE_IN_HEADER] : KEPT_HEADERS
+  return Object.fromEntries(all.filter(([name]) => !name.startsWith('##') || kept.includes(name)))
 }
 
 function replaced(result: TotalResult<Replaced>, name: string): Applied<TotalResult<Replaced>> {

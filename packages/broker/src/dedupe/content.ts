@@ -109,8 +109,10 @@ export function hasOtherDueTime(
   const at = found.start + MESSAGE_BODY_OFFSET
   const end = at + extensionBytesAt(found.bytes, at)
   return isOtherDueTime(
-    dueMs - numberIn(DUE, found.bytes, at + HEADERS_AT, end),
-    dueInMs - numberIn(DUE_IN, found.bytes, at + HEADERS_AT, end),
+    dueMs,
+    dueInMs,
+    numberIn(DUE, found.bytes, at + HEADERS_AT, end),
+    numberIn(DUE_IN, found.bytes, at + HEADERS_AT, end),
   )
 }
 

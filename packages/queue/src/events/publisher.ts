@@ -35,7 +35,8 @@ export class EventPublisher {
     const [id, key] = [labelOf('id', given.id), labelOf('key', given.key)]
     const { delay } = given
     const delayMs = delay === undefined ? 0 : delayMsOf(delay, this.connector.nowMs)
-    const due = delayMs > 0 && delay instanceof Date ? dueHeaders(delay, delayMs) : undefined
+    const due =
+      delay instanceof Date ? dueHeaders(delay.getTime(), this.connector.nowMs) : undefined
     const headers = (given.headers ?? due) && { ...given.headers, ...due }
     const isTyped = typeof target !== 'string'
     const body = !isTyped && isBody(value) ? value : jsonText('the event', value, invalidBody)

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { replacing } from '@tsq/admin/changes'
+
 import { EventBus, IdTakenError, Producer } from '../../src/index.ts'
 import { setUp } from './set-up.ts'
 
@@ -53,10 +55,48 @@ test('another due time is refused, but not a retry that states the same time or 
     await call(first)
     await broker.advance(180_000)
     for (const delay of [first, inMinutes(14), '21m']) await call(delay)
-    for (const minutes of [7, 21]) await assert.rejects(call(inMinutes(minutes)), TAKEN)
+    for (const minutes of [-60, 0, 7, 21]) await assert.rejects(call(inMinutes(minutes)), TAKEN)
   }
   const skipped = await queue.add(1, { id: 'reminder', delay: inMinutes(21), skipIfTaken: true })
   assert.deepEqual([skipped.status, (await queue.counts()).delayed], ['duplicate', 1])
+})
+
+test('a time that has passed is a duplicate of a job that is due, and of no later one', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open()
+  const inMinutes = (minutes: number): Date => new Date(broker.clock!.wallMs!() + minutes * 60_000)
+  const first = inMinutes(5)
+  await queue.add(1, { id: 'later', delay: first })
+  await queue.add(1, { id: 'now', delay: inMinutes(0) })
+  await broker.advance(600_000)
+  for (const id of ['later', 'now']) {
+    await queue.update(id, { priority: 1 })
+    for (const delay of [first, inMinutes(0), inMinutes(-60)])
+      assert.equal((await queue.add(1, { id, delay })).status, 'duplicate')
+    await assert.rejects(queue.add(1, { id, delay: inMinutes(60) }), TAKEN)
+  }
+})
+
+test('a replacement by an operator and an update keep the stated due time', async (t) => {
+  const { broker, admin, open } = await setUp(t)
+  const queue = open()
+  const inDays = (days: number): Date => new Date(broker.clock!.wallMs!() + days * 86_400_000)
+  const changes = {
+    replaced: (publishId: string) =>
+      replacing(admin, { topic: queue.name, publishId, body: '1' }, {}).apply(),
+    updated: (id: string) => queue.update(id, { priority: 1 }),
+  }
+  for (const [id, change] of Object.entries(changes)) {
+    const first = inDays(14)
+    await queue.add(1, { id, delay: first })
+    await change(id)
+    for (const days of [0, 21])
+      await assert.rejects(queue.add(1, { id, delay: inDays(days) }), TAKEN)
+    await broker.advance(180_000)
+    await queue.update(id, { priority: 2 })
+    for (const delay of [first, inDays(14)])
+      assert.equal((await queue.add(1, { id, delay })).status, 'duplicate')
+  }
 })
 
 test('a bulk adds all other jobs, and names the refused ones', async (t) => {

@@ -168,7 +168,10 @@ async def update(server: Server, waiter: Waiter, changes: Update) -> tuple[Outco
         due = time_of(job.get("due")) if job["state"] == "delayed" else None
         options = {"delay": due, "key": job.get("key"), **given}
         new = outgoing(NewJob(None, id=id, **options), b"")
-        new.headers = _kept_of(headers, given) | new.headers
+        kept = _kept_of(headers, given)
+        if "##due_in" in kept:  # A retry of the add is recognized by it.
+            new.headers.pop("##due_in", None)
+        new.headers = kept | new.headers
         new.replace = "after" if "running" in job else True
         stored = {name: job[name] for name in ("body", "body_base64") if name in job}
         call = replacement_of(new, stored if changes.body is None else {"body": changes.body})
@@ -183,6 +186,8 @@ async def update(server: Server, waiter: Waiter, changes: Update) -> tuple[Outco
 def _kept_of(headers: Json, given: Json) -> Json:
     """The other headers that begin with `##` describe one publish, and not the job."""
     kept = {"##ttl", *(header for option, header in _HEADER_FOR.items() if option not in given)}
+    if "delay" not in given:
+        kept |= {"##due", "##due_in"}
     return {
         name: value for name, value in headers.items() if name in kept or not name.startswith("##")
     }

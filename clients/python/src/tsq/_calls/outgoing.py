@@ -1,6 +1,7 @@
 """Checks the arguments of an add or a publish, and turns them into a message."""
 
 import os
+import time
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
@@ -123,9 +124,10 @@ def outgoing(job: NewJob, body: bytes) -> Outgoing:
         headers["##allow_failed_children"] = "true"
     delay = run_time = None
     if isinstance(job.delay, datetime):
-        if delay := seconds_until(job.delay, "delay"):
-            headers["##due"] = str(round(job.delay.timestamp() * 1000))
-            headers["##due_in"] = str(round(delay * 1000))
+        delay = seconds_until(job.delay, "delay")
+        # A time that has passed is sent too, since nsqd compares it with that of the id's holder.
+        headers["##due"] = str(round(job.delay.timestamp() * 1000))
+        headers["##due_in"] = str(round((job.delay.timestamp() - time.time()) * 1000))
     elif job.delay is not None:
         warn_if_timestamp(delay := max(signed_seconds_of(job.delay, "delay"), 0))
     if job.max_run_time is not None:
