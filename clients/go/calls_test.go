@@ -79,6 +79,29 @@ func TestFindAndCancelTellOfARunAndItsReplacement(t *testing.T) {
 	equal(t, []any{job.State, job.Running == nil, s.count(tsq.Waiting)}, []any{tsq.Running, true, 0})
 }
 
+func TestAReplacedRunThatFailsIsDeadOnlyIfItsReplacementWasCancelled(t *testing.T) {
+	for _, cancels := range []bool{false, true} {
+		t.Run(fmt.Sprint(cancels), func(t *testing.T) {
+			s, release := newStage(t, nil), make(chan struct{})
+			must(s.queue.Add(background, 1, &tsq.AddOptions{ID: "a"}))
+			s.Cleanup(s.start(tsq.WorkOptions{}, func(context.Context, *tsq.Job[int]) error { <-release; return errors.New("declined") }))
+			s.await(1, tsq.Running)
+			must(s.queue.Add(background, 2, &tsq.AddOptions{ID: "a", Replace: tsq.ReplaceAfterRun, Delay: time.Hour}))
+			if cancels {
+				must(s.queue.Cancel(background, "a"))
+			}
+			close(release)
+			s.await(0, tsq.Running)
+			job := must(s.queue.Find(background, "a"))
+			if cancels {
+				equal(t, []any{job.State, *job.Data, job.Attempts}, []any{tsq.Dead, 1, 1})
+			} else {
+				equal(t, []int{*job.Data, s.count(tsq.Waiting), s.count(tsq.Dead)}, []int{2, 0, 0})
+			}
+		})
+	}
+}
+
 func TestAChangeWhoseResponseIsLostKeepsItsResult(t *testing.T) {
 	t.Parallel()
 	server, lost := tsqtest.NewServer(), 0
@@ -131,10 +154,11 @@ func TestUpdateKeepsWhatItDoesNotChange(t *testing.T) {
 	job := must(s.queue.Find(background, "a"))
 	equal(t, []any{*job.Data, job.Key, job.Name, job.Priority, time.Until(job.Due).Round(time.Minute)}, []any{2, "ann", "mail", 3, time.Hour})
 
-	must(s.queue.Update(background, "a", tsq.Changes[int]{Priority: new(0), At: time.Now()}))
+	now := time.Now()
+	must(s.queue.Update(background, "a", tsq.Changes[int]{Priority: new(0), At: now}))
 	stored := s.server.Jobs("q")[2]
 	equal(t, []any{stored.State, string(stored.Body)}, []any{tsq.Waiting, "2"})
-	equal(t, stored.Headers, tsq.Headers{"##id": "a", "##key": "ann", "##max_attempts": "2", "name": "mail", "trace": "t"})
+	equal(t, stored.Headers, tsq.Headers{"##due": fmt.Sprint(now.UnixMilli()), "##due_in": stored.Headers["##due_in"], "##id": "a", "##key": "ann", "##max_attempts": "2", "name": "mail", "trace": "t"})
 	equal(t, s.log.count("Update moves"), 0)
 
 	must(s.queue.Update(background, "a", tsq.Changes[int]{Attempts: 3}))

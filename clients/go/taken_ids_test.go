@@ -24,7 +24,8 @@ func TestAddRefusesOtherContentUnderATakenID(t *testing.T) {
 
 func TestAnotherDueTimeIsRefusedButNotARetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		queue := tsq.NewQueue[int](tsqtest.NewServer().Client(), "q", nil)
+		server := tsqtest.NewServer()
+		queue := tsq.NewQueue[int](server.Client(), "q", nil)
 		add := func(at time.Time) tsq.AddStatus {
 			added, _ := queue.Add(background, 1, &tsq.AddOptions{ID: "a", At: at})
 			return added.Status
@@ -32,6 +33,7 @@ func TestAnotherDueTimeIsRefusedButNotARetry(t *testing.T) {
 		first := time.Now().Add(time.Hour)
 		equal(t, add(first), tsq.StatusAdded)
 		time.Sleep(3 * time.Minute)
+		server.Advance(3 * time.Minute)
 		for range 2 {
 			statuses := []tsq.AddStatus{add(first), add(time.Now().Add(time.Hour)), add(first.Add(time.Hour)), add(time.Now())}
 			equal(t, statuses, []tsq.AddStatus{"duplicate", "duplicate", "taken", "taken"})

@@ -185,7 +185,7 @@ func (s *Server) replace(t *topic, c call) object {
 		return object{"outcome": "unchanged", "result": "changed"}
 	case earlier == nil:
 	case earlier.State == tsq.Running:
-		status = tsq.StatusReplaced
+		status, earlier.isReplaced = tsq.StatusReplaced, true
 	case earlier.hasNotStarted():
 		s.end(earlier, tsq.Replaced)
 		status = tsq.StatusReplaced

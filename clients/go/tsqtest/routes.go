@@ -309,6 +309,10 @@ func (s *Server) respond(path string, given fields) (results []object) {
 
 func (s *Server) endRun(j *job, path string, given fields) {
 	j.Error = cmp.Or(given.Error, j.Error)
+	isAttempt := path != "/postpone" && given.Reason != "unhandled"
+	isLast := path == "/reject" || isAttempt && j.Attempts >= cmp.Or(j.maxAttempts, j.topic.maxAttempts, defaultAttempts)
+	isReplaced := j.isReplaced
+	j.isReplaced = false // a dead job may be retried
 	switch {
 	case path == "/finish":
 		s.end(j, tsq.Finished)
@@ -316,6 +320,11 @@ func (s *Server) endRun(j *job, path string, given fields) {
 		if s.end(j, tsq.Cancelled); j.topic.latest[j.ID] == j {
 			delete(j.topic.latest, j.ID)
 		}
+	// A replaced run gets no further attempt. It holds the id again if its replacement was cancelled.
+	case isReplaced && (isLast || j.topic.latest[j.ID] == j):
+		s.end(j, tsq.Dead)
+	case isReplaced:
+		s.end(j, tsq.Replaced)
 	case given.Reason == "unhandled":
 		j.Attempts--
 		s.enqueue(j, "1s")
@@ -326,7 +335,7 @@ func (s *Server) endRun(j *job, path string, given fields) {
 	case path == "/postpone":
 		j.Attempts--
 		s.enqueue(j, given.Delay)
-	case path == "/reject" || j.Attempts >= cmp.Or(j.maxAttempts, j.topic.maxAttempts, defaultAttempts):
+	case isLast:
 		s.end(j, tsq.Dead)
 	default:
 		j.State = tsq.Waiting

@@ -48,6 +48,7 @@ type job struct {
 	maxAttempts       int           // 0 for the topic's
 	priority          int
 	isStopping        bool
+	isReplaced        bool // during its present run
 	content           content
 	finish            entry
 	children          []string // their ids; nil for a job that was added without any

@@ -80,3 +80,21 @@ def test_a_refusal_fails_only_its_own_coroutine(topic, url):
 
     outcomes = [getattr(one, "status", None) or one.code for one in asyncio.run(main())]
     assert outcomes == 2 * ["added", "added", "ID_TAKEN", "added"] + ["duplicate"]
+
+
+@pytest.mark.parametrize(("cancels", "found"), [(True, ("dead", 1, 1)), (False, ("waiting", 2, 0))])
+def test_a_replaced_run_that_fails_is_dead_only_if_its_replacement_was_cancelled(cancels, found):
+    def fail(job):
+        queue.add(2, id="a", replace=True)
+        if cancels:
+            queue.cancel("a")
+        raise RuntimeError("declined")
+
+    with FakeServer() as server:
+        queue = tsq.Queue("mail")
+        queue.add(1, id="a")
+        with pytest.raises(RuntimeError, match="declined"):
+            server.run("mail", fail)
+        job = queue.find("a")
+        assert (job.state, job.data, queue.counts().dead) == found
+        assert queue.counts().waiting == (0 if cancels else 1)

@@ -45,6 +45,8 @@ class Entry:
     ended: float | None = None
     earlier: Entry | None = None
     """The job that had its id before."""
+    is_replaced: bool = False
+    """Whether it was replaced during its latest run."""
     has_held: bool = False
     """Whether its last run has held the queue, so that it runs first afterwards."""
     notices: Notices = field(default_factory=Notices)
@@ -134,6 +136,14 @@ class FakeTopic:
         entry.state = "cancelled"
         if self._by_id.get(entry.job.id) is entry:
             del self._by_id[entry.job.id]
+
+    def requeue(self, entry: Entry) -> None:
+        """A replaced run gets no further attempt, and is dead if its replacement was cancelled."""
+        if not entry.is_replaced:
+            entry.state = "waiting"
+            return
+        entry.state = "dead" if self._by_id.get(entry.job.id) is entry else "replaced"
+        entry.ended = self._clock.now
 
     def fail_parents(self, child: Entry | None = None) -> None:
         """Make each waiting parent dead that has a failed child, or only the parent of `child`."""
@@ -258,7 +268,7 @@ class FakeTopic:
                 earlier.state = status = "replaced"
                 self._cancel_children(earlier)
             elif earlier.state == "running" and job.replace:
-                status = "replaced"
+                status, earlier.is_replaced = "replaced", True
         self._append(job, job.delay)
         return status
 

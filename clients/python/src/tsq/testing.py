@@ -182,7 +182,7 @@ class FakeServer:
     @contextmanager
     def _running(self, topic: FakeTopic, entry: Entry) -> Iterator[Json]:
         entry.notices = Notices()
-        entry.state, entry.has_held = "running", False
+        entry.state, entry.has_held, entry.is_replaced = "running", False, False
         entry.attempts += 1
         try:
             yield entry.received(topic.keeps_results)
@@ -193,16 +193,18 @@ class FakeServer:
                     return
                 raise
             if isinstance(error := unwrap(raised), Postpone):
-                entry.state, entry.due = "waiting", self._clock.now + error.seconds
+                topic.requeue(entry)
+                entry.due = self._clock.now + error.seconds
                 entry.attempts -= 1
                 if isinstance(error, HoldQueue):
                     entry.has_held = True
                     topic.hold_for(error.seconds)
                 return
             entry.error = f"{type(error).__name__}: {error}"
-            entry.state = "dead" if isinstance(error, Reject) else "waiting"
-            if entry.state == "waiting":
+            if not isinstance(error, Reject):
+                topic.requeue(entry)
                 raise
+            entry.state = "dead"
         else:
             if entry.notices.may_be_half_done:
                 topic.end_cancelled(entry)

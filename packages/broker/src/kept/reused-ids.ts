@@ -159,11 +159,15 @@ export class ReusedIds {
   died(channel: ChannelName, sequence: number, chunk: Chunk): boolean {
     if (!this.#id.findInFrame(chunk.bytes, chunk.offsetOf(sequence), chunk.hasHeaders(sequence)))
       return false
-    const { intake, name } = this.#part
+    const { intake, channels, name, releasedSequence } = this.#part
     const { value } = this.#id
     const id = Buffer.from(value.bytes.subarray(value.start, value.end))
-    const pending = intake.tracked?.pending.table.find(id, 0, id.length) ?? 0
-    if (Math.max(pending, intake.findRecent(id)) > sequence) return true
+    const latest = intake.tracked?.pending.table.find(id, 0, id.length) ?? 0
+    // The table may still name a replacement that was cancelled, and has given the id back to the run.
+    const hasSuccessor =
+      latest > sequence &&
+      (latest >= releasedSequence || channels.get(channel)?.admin.isPending(latest) !== false)
+    if (hasSuccessor || intake.findRecent(id) > sequence) return true
     for (const { kept } of this.#host.partsOf(recordTopicName(name, channel) ?? '') ?? []) {
       if (kept?.channel === undefined) continue
       kept.updateIndex(this.#dedupeBy)

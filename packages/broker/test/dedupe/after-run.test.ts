@@ -129,6 +129,25 @@ describe('a replacement of a running job', () => {
     assert.deepEqual([find(broker, 'a'), add(broker, 'a', 'x', 0, REUSE)], ['old', false])
   })
 
+  test('leaves a dead letter if the run does not finish and the replacement is cancelled', async () => {
+    for (const settings of [{}, { max_attempts: 5 }, { max_attempts: 5, order_by: 'key' }]) {
+      for (const end of ['fin', 'req', 'silence'] as const) {
+        for (const isReplacedAgain of [false, true]) {
+          const { broker, worker, run } = running(settings)
+          replace(broker, 'a', 'new', 0, AFTER)
+          assert.ok(await cancel(broker, 'a'))
+          if (isReplacedAgain) replace(broker, 'a', 'again', HOUR_MS, AFTER)
+          broker.run()
+          if (end !== 'silence') worker[end](run)
+          broker.pass(10 * PERIOD_MS)
+          const expected = end === 'fin' || isReplacedAgain ? 0 : 1
+          const found = [deadLetters(broker).length, worker.takeRuns()]
+          assert.deepEqual(found, [expected, []], JSON.stringify([settings, end, isReplacedAgain]))
+        }
+      }
+    }
+  })
+
   test('waits for a lease through a restart or a kill, however long nsqd is down', async () => {
     for (const keys of KEYED) {
       for (const restart of ['brief', 'long', 'kill'] as const) {

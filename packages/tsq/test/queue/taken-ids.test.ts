@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { replacing } from '@tsq/admin/changes'
 
 import { EventBus, IdTakenError, Producer } from '../../src/index.ts'
-import { setUp } from './set-up.ts'
+import { gate, setUp } from './set-up.ts'
 
 const TAKEN = { name: 'IdTakenError', code: 'ID_TAKEN', retryable: false }
 
@@ -96,6 +96,33 @@ test('a replacement by an operator and an update keep the stated due time', asyn
     await queue.update(id, { priority: 2 })
     for (const delay of [first, inDays(14)])
       assert.equal((await queue.add(1, { id, delay })).status, 'duplicate')
+  }
+})
+
+test('a failed run whose replacement was cancelled is found as dead, and can be retried', async (t) => {
+  for (const options of [{}, { keepFinished: '1h' }]) {
+    const { broker, open } = await setUp(t)
+    const queue = open<number>(options)
+    const [started, failing] = [gate(), gate()]
+    const seen: number[] = []
+    queue.work(async ({ data }) => {
+      if (seen.push(data) > 1) return
+      started.open()
+      await failing.opened
+      throw new Error('declined')
+    })
+    await queue.add(1, { id: 'a' })
+    await started.opened
+    await queue.add(2, { id: 'a', replace: true })
+    assert.equal(await queue.cancel('a'), 'running')
+    failing.open()
+    await broker.advance(600_000)
+    const job = await queue.find('a')
+    assert.deepEqual([job?.state, job?.data, seen], ['dead', 1, [1]])
+    assert.match(job!.error!, /declined/)
+    assert.equal(await queue.retry('a'), 'retried')
+    await broker.advance(1_000)
+    assert.deepEqual(seen, [1, 1])
   }
 })
 

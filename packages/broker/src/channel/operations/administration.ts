@@ -256,8 +256,11 @@ export class Administration {
   deliverAfter(run: number, successor: number, first: number, storedDueMs?: number): void {
     const { window, messages } = this.#state
     if (window.stateOf(run) !== IN_FLIGHT) return
-    messages.replacedRuns ??= new ReplacedRuns(this.#state, this.#context.clock, (ended) =>
-      this.cancel([ended], 'replaced'),
+    messages.replacedRuns ??= new ReplacedRuns(
+      this.#state,
+      this.#context.clock,
+      (ended) => this.cancel([ended], 'replaced'),
+      (one) => this.isPending(one),
     )
     messages.replacedRuns.add(run, successor, first, storedDueMs)
   }

@@ -33,12 +33,19 @@ export class ReplacedRuns {
   readonly #state: ChannelState
   readonly #clock: Clock
   readonly #cancel: (sequence: number) => void
+  readonly #isPending: (sequence: number) => boolean
 
   /** @param cancel removes a message if it is waiting, and schedules a checkpoint. */
-  constructor(state: ChannelState, clock: Clock, cancel: (sequence: number) => void) {
+  constructor(
+    state: ChannelState,
+    clock: Clock,
+    cancel: (sequence: number) => void,
+    isPending: (sequence: number) => boolean,
+  ) {
     this.#state = state
     this.#clock = clock
     this.#cancel = cancel
+    this.#isPending = isPending
   }
 
   /**
@@ -102,6 +109,12 @@ export class ReplacedRuns {
     this.#isDue.set(sequence, true)
     this.#state.messages.defer(sequence, this.#clock.now() + POSTPONE_MS)
     return true
+  }
+
+  /** Whether a run was replaced, and its replacement has been removed since. */
+  hasLostSuccessor(run: number): boolean {
+    const successor = this.#successorOf.get(run)
+    return successor !== undefined && !this.#isPending(successor.last)
   }
 
   /** Called in the middle of a change of state, so the work is left to {@link endRuns}. */

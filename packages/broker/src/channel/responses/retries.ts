@@ -113,7 +113,8 @@ export class Retries<C extends RetryingLog> {
       this.#channelLog.channel.throttle?.refund()
     else if (why === 'requeued') this.#messages.handled(sequence)
     if (counts || isRejected) this.#countFailure(attempts === 1)
-    if (isRejected || (counts && maxAttempts > 0 && attempts >= maxAttempts)) {
+    const isExhausted = counts && maxAttempts > 0 && attempts >= maxAttempts
+    if (isRejected || isExhausted || this.#hasLostSuccessor(sequence)) {
       this.#deadLetter(sequence, isRejected ? 'rejected' : why, consumer, report)
       return
     }
@@ -138,7 +139,7 @@ export class Retries<C extends RetryingLog> {
     const attempts = this.#window.attemptsOf(sequence)
     const policy = this.#policyOf(sequence)
     const isExhausted = policy.maxAttempts > 0 && attempts >= policy.maxAttempts
-    if (isExhausted && wasAlone) {
+    if ((isExhausted && wasAlone) || this.#hasLostSuccessor(sequence)) {
       this.#countFailure(true)
       this.#deadLetter(sequence, 'connection lost', consumer)
       return
@@ -165,7 +166,7 @@ export class Retries<C extends RetryingLog> {
    */
   workerLost(sequence: number, consumer: Owner, { crash, sinceMs, silence }: LostWorker): void {
     const policy = this.#policyOf(sequence)
-    if (policy.maxAttempts > 0) {
+    if (policy.maxAttempts > 0 || this.#hasLostSuccessor(sequence)) {
       this.#interruptRun(sequence, consumer, policy, crash, silence)
       return
     }
@@ -207,7 +208,7 @@ export class Retries<C extends RetryingLog> {
       fatalCount = interruptions.add(sequence, crash, maxAttempts)
       if (!wasSuspect && interruptions.isSuspect(sequence)) this.#warnOfSuspect(sequence)
     }
-    if (fatalCount === 0) {
+    if (fatalCount === 0 && !this.#hasLostSuccessor(sequence)) {
       this.#keepRun(sequence, consumer)
       this.#window.uncount(sequence)
       this.#keepError(sequence, silence)
@@ -215,13 +216,19 @@ export class Retries<C extends RetryingLog> {
       return
     }
     const isSilent = silence !== undefined
-    const error = silence ?? `its worker crashed or stopped during ${fatalCount} runs in a row`
+    const runs = fatalCount === 0 ? 'its run' : `${fatalCount} runs in a row`
+    const error = silence ?? `its worker crashed or stopped during ${runs}`
     this.#countFailure(true)
     this.#deadLetter(sequence, isSilent ? 'timed out' : 'connection lost', consumer, {
       isRejected: false,
       error,
       isSilent,
     })
+  }
+
+  /** A replaced run gets no further attempt. Without its replacement, only a dead letter shows that the job was not done. */
+  #hasLostSuccessor(sequence: number): boolean {
+    return this.#messages.replacedRuns?.hasLostSuccessor(sequence) === true
   }
 
   #warnOfSuspect(sequence: number): void {
@@ -240,7 +247,7 @@ export class Retries<C extends RetryingLog> {
     const jobs = (this.#messages.unhandled ??= new UnhandledJobs())
     const forMs = jobs.add(sequence, now)
     this.#channelLog.channel.throttle?.refund()
-    if (forMs >= MAX_UNHANDLED_MS && policy.maxAttempts > 0) {
+    if ((forMs >= MAX_UNHANDLED_MS && policy.maxAttempts > 0) || this.#hasLostSuccessor(sequence)) {
       this.#countFailure(true)
       this.#deadLetter(sequence, 'requeued', consumer, report)
       return
