@@ -193,6 +193,8 @@ for (const orderBy of [undefined, 'key'] as const) {
     for (let step = 1; step <= 20; step++) {
       await until('the next run', () => runs.length === step)
       for (const id of ['x', 'y']) {
+        // The next run can begin a moment before the last run's replacement is due.
+        await until(`${id} is due`, async () => (await queue.find(id))?.state !== 'delayed')
         if ((await queue.find(id))?.state !== 'waiting')
           await queue.add(id, { id, ...keyed(id), replace: 'after' })
       }
