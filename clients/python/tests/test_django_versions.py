@@ -8,6 +8,12 @@ from support import reaches
 site = sites.site
 
 
+def run_quietly(site, function):
+    """The function expects an empty log. A short lease would make a slow reply a logged failure."""
+    del site.options["lease"]
+    site.run(f"import commits; commits.{function}()")
+
+
 @pytest.mark.parametrize("version", ["0.9", "0.10", "0.11", "0.12"])
 def test_a_supported_version_runs_each_task_once(site, version):
     site.install(f"django-tasks=={version}.")
@@ -38,12 +44,12 @@ def test_a_task_waits_for_the_commit(site, version):
         site.install(f"django-tasks=={version}.")
         site.env["SHOP_BACKPORT"] = "1"
     site.env["SHOP_OTHER_DATABASE"] = "1"
-    site.run("import commits; commits.when_on()")
+    run_quietly(site, "when_on")
 
 
 def test_a_project_may_have_its_tasks_sent_at_once(site):
     site.env |= {"SHOP_ENTRY": '{"ENQUEUE_ON_COMMIT": false}', "SHOP_OTHER_DATABASE": "1"}
-    site.run("import commits; commits.when_off()")
+    run_quietly(site, "when_off")
 
 
 def test_a_faked_outbox_follows_transactions_without_its_table(site, listener_url):

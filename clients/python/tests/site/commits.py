@@ -45,7 +45,7 @@ def when_off():
     for enqueue in ENQUEUES:
         with rolled_back("other"):
             assert is_sent(enqueue("a"))
-    assert log.getvalue() == ""
+    assert log.getvalue() == "", log.getvalue()
 
 
 def when_on():
@@ -60,7 +60,7 @@ def when_on():
     changes_with_the_transaction("on_commit")
     retries_with_the_transaction()
     survives_a_failing_callback()
-    assert log.getvalue() == ""
+    assert log.getvalue() == "", log.getvalue()
     reports_each_failure()
     reports_a_late_cancellation()
     transaction.set_autocommit(False)
@@ -198,7 +198,7 @@ def when_the_outbox_is_faked():
         assert is_sent(kept) and not is_sent(dropped)
     cancels_with_the_transaction("outbox")
     changes_with_the_transaction("outbox")
-    assert log.getvalue() == ""
+    assert log.getvalue() == "", log.getvalue()
 
 
 def when_pytest_runs_tests():
