@@ -28,9 +28,13 @@ void test('close starts no handler, returns unread messages after CLS, and waits
   })
   const consumer = consumerOf(fake, { ...NEVER, maxInFlight: 4, concurrency: 1 })
   const work = gate()
-  consumer.run(() => work.opened)
+  const started = gate()
+  consumer.run(() => {
+    started.open()
+    return work.opened
+  })
   await deliver(fake, 3)
-  await received(fake, consumer, 3)
+  await Promise.all([received(fake, consumer, 3), started.opened])
   const closing = consumer.close()
   assert.equal(consumer.close(), closing)
   // This one was in transit.
@@ -54,9 +58,13 @@ void test('close stops waiting for a handler after closeTimeoutMs', async () => 
   await using fake = await FakeNsqd.start()
   const consumer = consumerOf(fake, { maxInFlight: 2, concurrency: 1, closeTimeoutMs: 0 })
   const work = gate()
-  consumer.run(() => work.opened)
+  const started = gate()
+  consumer.run(() => {
+    started.open()
+    return work.opened
+  })
   await deliver(fake, 2)
-  await received(fake, consumer, 2)
+  await Promise.all([received(fake, consumer, 2), started.opened])
   await consumer.close()
   work.open()
   assert.deepEqual(await finalCommands(fake), ['CLS', `REQ ${id(1)} 0 uncounted`])
