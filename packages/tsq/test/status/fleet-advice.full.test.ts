@@ -118,7 +118,7 @@ testAdvice('DRAINING.blocked', async (follow, t) => {
   await world.must(`drain ${address}`)
   await follow(lookAt(world), async ({ facts, commands }) => {
     assert.match(facts['what']!, /^dead letters in t\.c\.dead and .* paused channel c of u$/)
-    await world.must(`${commands[0]} t c`)
+    await world.must(`${commands[0]} t c --yes`)
     await world.must('channel unpause u c')
     await until('it is empty', () => {
       for (const one of consumers) one.finishAll()
