@@ -359,7 +359,7 @@ export interface SettledDeadLetters {
   readonly left: number
   /** Set if some were not returned because the channel is at its `max_depth`. */
   readonly isFull?: true
-  /** How many of those that remain were not returned because a pending message has their publish id, or their job with children was cancelled or added again. */
+  /** How many of those that remain were not returned because a pending message has their publish id, a later job with that id has superseded them, or their job with children was cancelled or added again. */
   readonly idTaken?: number
   /** The given ids that are known to match no dead letter. Only the total has it. */
   readonly unknownIds?: readonly string[]

@@ -41,6 +41,11 @@ export interface LettersOnNode {
   readonly ids: readonly string[]
 }
 
+interface MembersOnNode extends LettersOnNode {
+  /** Why each has died, by its id. */
+  readonly reasons: ReadonlyMap<string, ListedMessage['why']>
+}
+
 /** Errors that differ only in their ids and numbers have the same pattern. */
 export function errorPatternOf({ error, why }: Pick<ListedMessage, 'error' | 'why'>): string {
   const pattern = (error ?? '')
@@ -78,22 +83,26 @@ export async function findGroup(
   error: string,
   where: string | undefined,
 ): Promise<
-  AdminResult & { readonly letters: readonly LettersOnNode[]; readonly complete: boolean }
+  AdminResult & { readonly letters: readonly MembersOnNode[]; readonly complete: boolean }
 > {
-  const byNode = new Map<string, { members: Set<string>; others: Set<string> }>()
+  const byNode = new Map<
+    string,
+    { members: Map<string, ListedMessage['why']>; others: Set<string> }
+  >()
   const result = await scan(admin, topic, channel, where, (letter) => {
-    const own = byNode.get(letter.node) ?? { members: new Set(), others: new Set() }
+    const own = byNode.get(letter.node) ?? { members: new Map(), others: new Set() }
     byNode.set(letter.node, own)
-    own[errorPatternOf(letter) === error ? 'members' : 'others'].add(letter.id)
+    if (errorPatternOf(letter) === error) own.members.set(letter.id, letter.why)
+    else own.others.add(letter.id)
   })
   const warnings = [...result.warnings]
   const letters = Array.from(byNode, ([node, { members, others }]) => {
     // After a replay, a message may have died twice. Its id would select both dead letters.
-    const ids = [...members].filter((id) => !others.has(id))
+    const ids = [...members.keys()].filter((id) => !others.has(id))
     const kept = members.size - ids.length
     if (kept > 0)
       warnings.push(`${node}: ${kept} stay, because they have also died of another error`)
-    return { node, ids }
+    return { node, ids, reasons: members }
   })
   return { ...failingDeparted({ ...result, warnings }), letters, complete: result.complete }
 }

@@ -90,14 +90,16 @@ async function settleGroup(
   const deadline = performance.now() + timeLimitMs
   const parts: Settled[] = [{ ...scan, ...countsOn(scan.nodes, 0, 0) }]
   let room = limit
-  for (const { node, ids } of letters) {
+  for (const { node, ids, reasons } of letters) {
     const wanted = ids.slice(0, room)
     room -= wanted.length
     let sent = 0
     const planned = dryRun ? wanted.length : 0
     while (planned + sent < wanted.length && performance.now() < deadline) {
       const batch = wanted.slice(sent, sent + IDS_PER_REQUEST)
-      const part = await settle({ node, ids: batch, limit: undefined })
+      // nsqd takes one id without another selector for a choice of that very job, even if it is superseded.
+      const why = batch.length === 1 ? reasons.get(batch[0]!) : undefined
+      const part = await settle({ node, ids: batch, why, limit: undefined })
       parts.push(part)
       sent += batch.length
       if (!part.ok) break

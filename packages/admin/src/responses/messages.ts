@@ -151,7 +151,7 @@ export const RETURNED = object(
     unstored,
     full: boolean('True if some dead letters were kept because the channel is at its `max_depth`.'),
     id_taken: integer(
-      'How many dead letters were kept because a pending message has their publish id, or because they belong to a job with children that was cancelled or added again. They do not count as `left`.',
+      'How many dead letters were kept because a pending message has their publish id, because a later job with that id has superseded them, or because they belong to a job with children that was cancelled or added again. They do not count as `left`.',
     ),
     ...scoped,
   },

@@ -19,6 +19,7 @@ import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { readMessage } from '../channel/dead/format.ts'
 import { deadIdOf, type DeadLetterSelector, DeadLetterFilter } from '../peek/filter.ts'
+import { EarlierVersions } from './earlier-versions.ts'
 import { type Dropped, OneDeadLetter, type Retried } from './one-dead-letter.ts'
 import { isIdTaken, noteRetry, ReturnTargets } from './return-targets.ts'
 import { SupersededFamilies } from './superseded-families.ts'
@@ -44,7 +45,7 @@ export interface Taken {
   readonly last?: string
   /** Set if some were not returned because the channel is at its `max_depth`. */
   readonly full?: true
-  /** How many were not returned because a pending message has their publish id, or their family is superseded. They do not count as `left`. */
+  /** How many were not returned because a pending message has their publish id, or a later job has superseded them. They do not count as `left`. */
   readonly idTaken?: number
 }
 
@@ -90,7 +91,7 @@ export class DeadLetterQueue {
     this.#one = new OneDeadLetter(dead, run)
   }
 
-  /** See {@link OneDeadLetter.return}. */
+  /** See {@link OneDeadLetter.return}. The caller has chosen this letter, so it may be one of {@link EarlierVersions}. */
   async returnOne(
     topic: Topic,
     channel: ChannelName,
@@ -175,7 +176,8 @@ export class DeadLetterQueue {
    * would survive a crash. An earlier crash may leave dead letters whose messages were already returned.
    *
    * Those that would make the channel drop messages at `max_depth` are kept. With `track_ids`, so are those whose id
-   * a pending message has, because the two could run at once, and the members of {@link SupersededFamilies}.
+   * a pending message has, because the two could run at once, {@link EarlierVersions}, and the members of
+   * {@link SupersededFamilies}.
    *
    * @param limitBytes no further one is returned once their size has reached this.
    * @throws {PublishFailure} if none could be returned for another reason.
@@ -204,12 +206,20 @@ export class DeadLetterQueue {
     }
     const superseded = this.#supersededIn(topic, channel)
     if (superseded !== undefined) await this.#run(superseded.prepare())
+    // Without `track_ids`, an id only tells a repeated publish from a new one.
+    const earlier = topic.settings.forTopic().trackIds
+      ? await this.#run(EarlierVersions.of(topic, this.#dead))
+      : undefined
     const publish: Take = (letter, frame) => {
       const { bytes, start, hasHeaders } = frame
       if (letters.length >= limit || takenBytes >= limitBytes || failure !== undefined) return false
       const message = readMessage(bytes, start, hasHeaders)
       const place = { part: letter.dead, sequence: letter.sequence }
-      if (isIdTaken(topic, channel, message) || superseded?.has(place, frame) === true) {
+      if (
+        isIdTaken(topic, channel, message) ||
+        earlier?.has(place, frame) === true ||
+        superseded?.has(place, frame) === true
+      ) {
         idTaken += 1
         return 'passed'
       }

@@ -21,8 +21,8 @@ function setUp(): MemoryBroker {
 }
 
 /** Adds a job and fails it. Its dead letter is stored in the next turn. */
-function fail(broker: MemoryBroker, id: string, body: string): void {
-  assert.ok(add(broker, id, body, 0, REUSE))
+function fail(broker: MemoryBroker, id: string, body: string, headers: object = REUSE): void {
+  assert.ok(add(broker, id, body, 0, headers))
   const consumer = broker.consume()
   broker.run()
   for (const delivery of consumer.take()) consumer.requeue(delivery, 0)
@@ -78,6 +78,35 @@ test('of two dead letters with one id, one is returned at a time', async () => {
   fail(broker, 'a', 'first')
   fail(broker, 'a', 'second')
   assert.deepEqual(await returnAll(broker), { count: 1, left: 0, idTaken: 1 })
+})
+
+test('of the versions of a job, only the latest is returned, however often all are', async () => {
+  for (const others of [{}, REUSE]) {
+    const broker = setUp()
+    for (const body of ['v1', 'v2', 'v3']) fail(broker, 'a', body, { ...others, '##replace': body })
+    assert.deepEqual(await returnAll(broker), { count: 1, left: 0, idTaken: 2 })
+    assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['v3'])
+    assert.deepEqual(await returnAll(broker), { count: 0, left: 0, idTaken: 2 })
+    assert.equal(broker.channel('t.c.dead', 'kept').stats().depth, 2)
+  }
+})
+
+test('an earlier version stays behind a later dead letter, even without its mark', async (t) => {
+  const broker = setUp()
+  fail(broker, 'a', 'v1', {})
+  fail(broker, 'a', 'v2', { '##replace': 'v2' })
+  t.mock.method(broker.topic('t.c.dead').own.kept!, 'isOutdated', () => false)
+  assert.deepEqual(await returnAll(broker), { count: 1, left: 0, idTaken: 1 })
+  assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['v2'])
+})
+
+test('without track_ids, every dead letter of an id is returned', async () => {
+  const broker = setUp()
+  broker.t.changeSettings({ track_ids: false })
+  fail(broker, 'a', 'created', {})
+  broker.pass(60_000)
+  fail(broker, 'a', 'paid', {})
+  assert.deepEqual(await returnAll(broker), { count: 2, left: 0 })
 })
 
 test('a dead letter is returned while its message waits in another channel', async () => {

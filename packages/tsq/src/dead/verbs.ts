@@ -135,6 +135,7 @@ function settling(verb: 'return' | 'drop', done: string): Verb {
       ...(verb === 'return'
         ? [
             'Of several dead letters with one publish id, that id returns only the latest, unless `--where` or `--why` is given.',
+            'A dead job stays if a later job has used its id, except the runs of a schedule and jobs with `reuseId`. To run it anyway, give its message id alone. See [reused ids](../dead-letters.md#reused-ids).',
           ]
         : []),
     ],

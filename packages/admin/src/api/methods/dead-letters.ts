@@ -49,7 +49,11 @@ export abstract class DeadLetterMethods extends MessageMethods {
     )
   }
 
-  /** Republishes the selected dead letters to this channel only. Keeps those that would make it drop messages at `max_depth`. */
+  /**
+   * Republishes the selected dead letters to this channel only. Keeps those that would make it drop
+   * messages at `max_depth`. Also keeps a job that a later job with its id has superseded, unless its
+   * message id is the whole selection.
+   */
   returnDeadLetters(
     topic: string,
     channel: string,

@@ -102,7 +102,7 @@ export async function settleDeadLetters(
   const idTaken = nodes.reduce((all, node) => all + (node.idTaken ?? 0), 0)
   if (idTaken > 0)
     operation.warnings.push(
-      `dead letters that were kept, because a pending job has the same id, or because they belong to a job with children that was cancelled or added again: ${idTaken}; return the former once that job has ended, and drop the latter`,
+      `dead letters that were kept, because another job has their id: ${idTaken}; repeat this once that job has ended. Those that still stay were superseded by a later job or a cancellation, so drop them. To run one anyway, unless it is a parent or a child, return it alone by the id that "tsq dead list" shows first`,
     )
   const totals = {
     count: sum(nodes, 'count'),

@@ -180,7 +180,10 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
   }
 }
 
-/** The message id, if that is all that a selector has. An index finds its dead letter, so no other is read. */
+/**
+ * The message id, if that is all that a selector has. An index finds its dead letter, so no other is
+ * read. Only such a request returns an earlier version of a job.
+ */
 function onlyMessageIn({
   ids,
   publishIds,

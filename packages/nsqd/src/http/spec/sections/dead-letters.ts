@@ -43,7 +43,7 @@ export const DEAD_LETTERS = {
     ...settling,
     permission: 'subscribe',
     notes:
-      'A channel that drops messages at `max_depth` takes only the dead letters that fit, but a dry run counts all that match. A request without a filter also returns the failed messages whose dead letters could not be written for lack of disk space.',
+      'A channel that drops messages at `max_depth` takes only the dead letters that fit, but a dry run counts all that match. A request without a filter also returns the failed messages whose dead letters could not be written for lack of disk space. With `track_ids`, a dead letter whose publish id a later job has used is returned only if one message id in `id` is the whole selection, or if it has `##reuse`.',
     returns: ['Returned'],
   },
   'POST /dead/drop': {
