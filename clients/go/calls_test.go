@@ -79,7 +79,7 @@ func TestFindAndCancelTellOfARunAndItsReplacement(t *testing.T) {
 	equal(t, []any{job.State, job.Running == nil, s.count(tsq.Waiting)}, []any{tsq.Running, true, 0})
 }
 
-func TestAReplacedRunThatFailsIsDeadOnlyIfItsReplacementWasCancelled(t *testing.T) {
+func TestAReplacedRunThatFailsIsDead(t *testing.T) {
 	for _, cancels := range []bool{false, true} {
 		t.Run(fmt.Sprint(cancels), func(t *testing.T) {
 			s, release := newStage(t, nil), make(chan struct{})
@@ -96,10 +96,21 @@ func TestAReplacedRunThatFailsIsDeadOnlyIfItsReplacementWasCancelled(t *testing.
 			if cancels {
 				equal(t, []any{job.State, *job.Data, job.Attempts}, []any{tsq.Dead, 1, 1})
 			} else {
-				equal(t, []int{*job.Data, s.count(tsq.Waiting), s.count(tsq.Dead)}, []int{2, 0, 0})
+				equal(t, []int{*job.Data, s.count(tsq.Waiting), s.count(tsq.Dead)}, []int{2, 0, 1})
 			}
 		})
 	}
+}
+
+func TestAReplacedRunThatIsPostponedIsDead(t *testing.T) {
+	s, release := newStage(t, nil), make(chan struct{})
+	must(s.queue.Add(background, 1, &tsq.AddOptions{ID: "a"}))
+	s.Cleanup(s.start(tsq.WorkOptions{}, func(context.Context, *tsq.Job[int]) error { <-release; return tsq.Postpone(0) }))
+	s.await(1, tsq.Running)
+	must(s.queue.Add(background, 2, &tsq.AddOptions{ID: "a", Replace: tsq.ReplaceAfterRun, Delay: time.Hour}))
+	close(release)
+	s.await(1, tsq.Dead)
+	equal(t, []int{*must(s.queue.Find(background, "a")).Data, s.count(tsq.Waiting)}, []int{2, 0})
 }
 
 func TestAChangeWhoseResponseIsLostKeepsItsResult(t *testing.T) {

@@ -16,11 +16,18 @@ export const ID_MUTANTS: readonly Mutant[] = [
     caughtBy: MODEL,
   },
   {
-    name: 'track_ids: retries a run that was replaced',
+    name: 'track_ids: delivers a replaced message that was given back unread',
     file: 'broker/dist/src/channel/operations/replaced-runs.js',
-    text: 'this.#cancel(run);',
+    text: 'this.#channel.cancel(run);',
     replacement: ';',
-    caughtBy: MODEL,
+    caughtBy: 'packages/broker/test/dedupe/after-run.test.ts',
+  },
+  {
+    name: 'track_ids: drops a replaced run that did not finish',
+    file: 'broker/dist/src/channel/responses/retries.js',
+    text: 'replacedRuns?.has(sequence) === true',
+    replacement: 'false',
+    caughtBy: 'packages/broker/test/dedupe/after-run.test.ts',
   },
   {
     name: 'track_ids: forgets in a restart that a replacement waits for a lease',

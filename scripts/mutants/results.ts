@@ -51,7 +51,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'results: a stopped run ends as replaced',
     file: `${BROKER}/channel/operations/administration.js`,
-    text: '!runs.stopped.has(one)',
+    text: '!runs?.stopped.has(one)',
     replacement: 'true',
     caughtBy: AFTER_STOP,
   },

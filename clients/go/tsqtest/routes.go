@@ -320,11 +320,14 @@ func (s *Server) endRun(j *job, path string, given fields) {
 		if s.end(j, tsq.Cancelled); j.topic.latest[j.ID] == j {
 			delete(j.topic.latest, j.ID)
 		}
-	// A replaced run gets no further attempt. It holds the id again if its replacement was cancelled.
-	case isReplaced && (isLast || j.topic.latest[j.ID] == j):
-		s.end(j, tsq.Dead)
-	case isReplaced:
+	// A replaced run gets no further attempt. Only one that never started gives way without a dead letter.
+	case isReplaced && !isLast && given.Reason == "unhandled" && j.topic.latest[j.ID] != j:
 		s.end(j, tsq.Replaced)
+	case isReplaced:
+		if given.Error == "" {
+			j.Error = "it was replaced while it ran, and that run did not finish"
+		}
+		s.end(j, tsq.Dead)
 	case given.Reason == "unhandled":
 		j.Attempts--
 		s.enqueue(j, "1s")

@@ -82,8 +82,8 @@ def test_a_refusal_fails_only_its_own_coroutine(topic, url):
     assert outcomes == 2 * ["added", "added", "ID_TAKEN", "added"] + ["duplicate"]
 
 
-@pytest.mark.parametrize(("cancels", "found"), [(True, ("dead", 1, 1)), (False, ("waiting", 2, 0))])
-def test_a_replaced_run_that_fails_is_dead_only_if_its_replacement_was_cancelled(cancels, found):
+@pytest.mark.parametrize(("cancels", "found"), [(True, ("dead", 1, 1)), (False, ("waiting", 2, 1))])
+def test_a_replaced_run_that_fails_is_dead(cancels, found):
     def fail(job):
         queue.add(2, id="a", replace=True)
         if cancels:
@@ -98,3 +98,17 @@ def test_a_replaced_run_that_fails_is_dead_only_if_its_replacement_was_cancelled
         job = queue.find("a")
         assert (job.state, job.data, queue.counts().dead) == found
         assert queue.counts().waiting == (0 if cancels else 1)
+
+
+@pytest.mark.parametrize("handing_back", [tsq.Postpone(0), tsq.HoldQueue(60)])
+def test_a_replaced_run_that_is_handed_back_is_dead(handing_back):
+    def book_next(job):
+        queue.add(2, id="a", replace=True, delay="1d")
+        raise handing_back
+
+    with FakeServer() as server:
+        queue = tsq.Queue("mail")
+        queue.add(1, id="a")
+        server.run("mail", book_next)
+        counts = queue.counts()
+        assert (queue.find("a").data, counts.waiting, counts.delayed, counts.dead) == (2, 0, 1, 1)

@@ -138,12 +138,11 @@ class FakeTopic:
             del self._by_id[entry.job.id]
 
     def requeue(self, entry: Entry) -> None:
-        """A replaced run gets no further attempt, and is dead if its replacement was cancelled."""
+        """A replaced run gets no further attempt, and is dead instead."""
         if not entry.is_replaced:
             entry.state = "waiting"
             return
-        entry.state = "dead" if self._by_id.get(entry.job.id) is entry else "replaced"
-        entry.ended = self._clock.now
+        entry.state, entry.ended = "dead", self._clock.now
 
     def fail_parents(self, child: Entry | None = None) -> None:
         """Make each waiting parent dead that has a failed child, or only the parent of `child`."""

@@ -194,10 +194,13 @@ class FakeServer:
                 raise
             if isinstance(error := unwrap(raised), Postpone):
                 topic.requeue(entry)
-                entry.due = self._clock.now + error.seconds
-                entry.attempts -= 1
+                if entry.is_replaced:
+                    entry.error = "it was replaced while it ran, and that run did not finish"
+                else:
+                    entry.due = self._clock.now + error.seconds
+                    entry.attempts -= 1
                 if isinstance(error, HoldQueue):
-                    entry.has_held = True
+                    entry.has_held = not entry.is_replaced
                     topic.hold_for(error.seconds)
                 return
             entry.error = f"{type(error).__name__}: {error}"

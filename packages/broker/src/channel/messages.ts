@@ -89,6 +89,9 @@ export interface MessageFilter {
 export interface RunWatcher {
   add(run: number, successor: number, first: number, storedDueMs?: number): void
   postpones(sequence: number): boolean
+  markCutShort(run: number): void
+  has(run: number): boolean
+  isCutShort(run: number): boolean
   hasLostSuccessor(run: number): boolean
   leftFlight(sequence: number): void
   endRuns(): void

@@ -5,13 +5,16 @@ import { describe, test } from 'node:test'
 
 import { resolvePublishId } from '../../src/peek/publish-id.ts'
 import { promoteMessage } from '../../src/topic/promoting.ts'
-import { holderOf, PERIOD_MS, Worker } from '../channel/leases/worker.ts'
+import { holderOf, type Leased, PERIOD_MS, Worker } from '../channel/leases/worker.ts'
 import { adopt, otherNode } from '../support/adoption.ts'
 import { deadLetters, MemoryBroker, withSettings } from '../support/memory-broker.ts'
 import { add, AFTER, cancel, find, promote, replace, REUSE, TRACKED } from './jobs.ts'
 
 const HOUR_MS = 3_600_000
 const KEYED = [{}, { order_by: 'key' }, { fair_by: 'key' }]
+
+const excused = (excuse: 'interrupted' | 'unhandled') =>
+  ({ isRejected: false, error: undefined, excuse }) as const
 
 /** A broker whose worker runs the job `a`, with the body `old`. */
 function running(settings = {}, headers = {}) {
@@ -87,7 +90,65 @@ describe('a replacement of a running job', () => {
       worker.req(run)
       broker.pass(10_000)
       assert.deepEqual(worker.takeRuns(), ['new#1'])
-      assert.deepEqual(deadLetters(broker), attempts === 1 ? ['old'] : [])
+      assert.deepEqual(deadLetters(broker), ['old'])
+    }
+  })
+
+  test('leaves a dead letter however the run ends unfinished, unless it never started', () => {
+    const endings: [string, (worker: Worker, run: Leased) => unknown, string[]][] = [
+      ['postponed', (worker, run) => worker.req(run, 'postponed', 1_000), ['old']],
+      ['interrupted', (worker, run) => worker.req(run, excused('interrupted')), ['old']],
+      ['disconnected', (worker) => worker.close(), ['old']],
+      ['silent', () => {}, ['old']],
+      ['finished', (worker, run) => worker.fin(run), []],
+      ['unread', (worker, run) => worker.req(run, 'unread'), []],
+      ['unhandled', (worker, run) => worker.req(run, excused('unhandled')), []],
+    ]
+    for (const settings of [...KEYED, { max_attempts: 5 }]) {
+      for (const [name, end, dead] of endings) {
+        const { broker, worker, run } = running(settings)
+        replace(broker, 'a', 'new', HOUR_MS, AFTER)
+        broker.pass(10)
+        end(worker, run)
+        broker.pass(10 * PERIOD_MS)
+        const next = new Worker(broker.c, holderOf(2))
+        const found = [deadLetters(broker), worker.takeRuns(), find(broker, 'a')]
+        assert.deepEqual(found, [dead, [], 'new'], name)
+        worker.setReady(0)
+        broker.pass(HOUR_MS - 10 * PERIOD_MS + 1_000)
+        assert.deepEqual(next.takeRuns(), ['new#1'], name)
+      }
+    }
+  })
+
+  test('leaves one dead letter if the run does not outlast a restart or a kill', async () => {
+    for (const keys of KEYED) {
+      for (const holder of ['remote', 'local', 'plain'] as const) {
+        for (const restart of ['stop', 'kill', 'kill after a failure'] as const) {
+          const settings = { ...TRACKED, max_attempts: 5, ...keys }
+          const options = { hasLocalHolders: holder === 'local', ackAfter: 'fsync' } as const
+          const first = withSettings(settings, options)
+          const consumer = holder === 'plain' ? first.consume() : new Worker(first.c)
+          add(first, 'a', 'old')
+          // Only a lease is saved together with the replacement.
+          first.pass(holder === 'plain' ? 2_000 : 1)
+          replace(first, 'a', 'new', HOUR_MS, AFTER)
+          first.pass(5)
+          if (restart === 'kill after a failure') {
+            if (consumer instanceof Worker) consumer.req(consumer.takeLeased()[0]!)
+            else consumer.requeue(consumer.take()[0]!, 0)
+            first.pass(5)
+          }
+          const broker = restart === 'stop' ? await first.reopen() : first.afterKill()
+          const worker = new Worker(broker.c, holderOf(2))
+          broker.pass(10 * PERIOD_MS)
+          assert.deepEqual(
+            [deadLetters(broker), worker.takeRuns(), find(broker, 'a'), broker.c.stats().depth],
+            [['old'], [], 'new', 0],
+            JSON.stringify([keys, holder, restart]),
+          )
+        }
+      }
     }
   })
 
@@ -140,7 +201,7 @@ describe('a replacement of a running job', () => {
           broker.run()
           if (end !== 'silence') worker[end](run)
           broker.pass(10 * PERIOD_MS)
-          const expected = end === 'fin' || isReplacedAgain ? 0 : 1
+          const expected = end === 'fin' ? 0 : 1
           const found = [deadLetters(broker).length, worker.takeRuns()]
           assert.deepEqual(found, [expected, []], JSON.stringify([settings, end, isReplacedAgain]))
         }

@@ -248,6 +248,8 @@ class Model {
     this.#broker = new MemoryBroker(this.#options, left, new ManualClock(clock.wallMs()))
     this.#consumer = this.#subscribe()
     this.#running = []
+    // The first turn dead-letters the replaced runs that the crash has ended.
+    this.#broker.run()
     for (const one of this.#jobs) {
       // If its replacement was cancelled long ago, nothing records that it was replaced.
       if (

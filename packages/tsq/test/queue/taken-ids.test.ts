@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { replacing } from '@tsq/admin/changes'
 
 import { EventBus, IdTakenError, Producer } from '../../src/index.ts'
-import { gate, setUp } from './set-up.ts'
+import { collect, gate, setUp } from './set-up.ts'
 
 const TAKEN = { name: 'IdTakenError', code: 'ID_TAKEN', retryable: false }
 
@@ -123,6 +123,31 @@ test('a failed run whose replacement was cancelled is found as dead, and can be 
     assert.equal(await queue.retry('a'), 'retried')
     await broker.advance(1_000)
     assert.deepEqual(seen, [1, 1])
+  }
+})
+
+test('a run that has booked its next one is dead if it is handed back or fails', async (t) => {
+  for (const end of ['postpone', 'close', 'throw'] as const) {
+    const { broker, open } = await setUp(t)
+    const [old, queue] = [open<number>({ closeTimeoutMs: 0 }), open<number>()]
+    const [booked, never] = [gate(), gate()]
+    old.work(async (job) => {
+      await old.add(job.data + 1, { id: job.id, replace: true, delay: '1d' })
+      booked.open()
+      if (end === 'throw') throw new Error('declined')
+      return end === 'postpone' ? job.postpone(0) : never.opened
+    })
+    await queue.add(1, { id: 'bill' })
+    await booked.opened
+    if (end !== 'close') await broker.advance(1_000)
+    await old.close()
+    const seen = collect(queue)
+    await broker.advance(600_000)
+    const { jobs } = await queue.list({ state: 'dead' })
+    assert.deepEqual([jobs.map(({ data }) => data), seen], [[1], []], end)
+    assert.match(jobs[0]!.error!, end === 'throw' ? /declined/ : /replaced while it ran/)
+    await broker.advance(86_400_000)
+    assert.deepEqual(seen, [2], end)
   }
 })
 

@@ -72,6 +72,8 @@ export class UnsavedResponses implements Dispatchable {
   /** The messages that a response has dead-lettered, until their dead letters are stored. */
   readonly #deadLetters = new Set<number>()
   readonly #waiters = new Set<Waiter>()
+  /** Whether {@link saveSoon} has been called since the latest save began. */
+  #isWanted = false
   #startedCount = 0
   #savedCount = 0
   #restEndMs = -Infinity
@@ -167,6 +169,12 @@ export class UnsavedResponses implements Dispatchable {
     return need.save <= this.#savedCount && !deadLetters.some((one) => this.#awaitsDeadLetter(one))
   }
 
+  /** Asks for a save that nobody waits for. */
+  saveSoon(): void {
+    this.#isWanted = true
+    this.#requestTurn()
+  }
+
   #requestTurn(): void {
     if (!this.isDirty) this.#turn.addChannel(this)
   }
@@ -178,7 +186,7 @@ export class UnsavedResponses implements Dispatchable {
   dispatch(): void {
     this.#release()
     if (this.#saving.length > 0) return
-    let dueMs = Infinity
+    let dueMs = this.#isWanted ? this.#clock.now() : Infinity
     for (const waiter of this.#waiters)
       if (waiter.need.save > this.#savedCount) dueMs = Math.min(dueMs, waiter.dueMs)
     if (dueMs === Infinity) return
@@ -209,6 +217,7 @@ export class UnsavedResponses implements Dispatchable {
     const startMs = this.#clock.now()
     const save = { number: ++this.#startedCount, sequences: this.#open, startMs }
     this.#open = new SequenceSet()
+    this.#isWanted = false
     this.#saving.push(save)
     this.#restEndMs = startMs + Math.floor(this.#log.leases.count / LEASES_PER_MS)
     this.#timer?.cancel()
@@ -229,7 +238,7 @@ export class UnsavedResponses implements Dispatchable {
     if (!isSaved)
       for (const { need, end } of this.#waiters) if (need.save <= save.number) end(false)
     this.#release()
-    if (this.#waiters.size > 0) this.#requestTurn()
+    if (this.#waiters.size > 0 || this.#isWanted) this.#requestTurn()
   }
 
   #release(): void {

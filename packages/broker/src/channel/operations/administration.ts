@@ -7,7 +7,7 @@ import { Completions } from '../leases/completions.ts'
 import type { Outcome } from '../messages.ts'
 import type { Backlog } from '../sizes/backlog.ts'
 import type { ChannelState } from '../state.ts'
-import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../../window/cells.ts'
+import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED, WAITING } from '../../window/cells.ts'
 import { copyBelow } from './copying.ts'
 import { dropMessages, isWaiting } from './dropping.ts'
 import { delayOf, endDelayAgain, type EndedDelay } from './promotions.ts'
@@ -34,6 +34,7 @@ interface AdministrationContext {
   readonly expiry: Pick<Expiry, 'isExpired' | 'history'>
   readonly retries: {
     readonly unstoredCount: number
+    interrupted(sequence: number): void
     unstored(): Iterable<number>
     returnUnstored(sequences: ReadonlySet<number>): number
   }
@@ -182,12 +183,13 @@ export class Administration {
    * it. Returns whether any message was removed.
    */
   cancel(given: readonly number[], ending: Ending = 'cancelled'): boolean {
-    const { filter, runs } = this.#state.messages
+    const { filter, runs, replacedRuns } = this.#state.messages
     // A stopped run ends as cancelled, also if it leaves flight just as its replacement is stored.
+    // A replaced run that a restart has cut short ends as a dead letter.
     const sequences =
-      runs === undefined || ending === 'cancelled'
+      (runs === undefined && replacedRuns === undefined) || ending === 'cancelled'
         ? given
-        : given.filter((one) => !runs.stopped.has(one))
+        : given.filter((one) => !runs?.stopped.has(one) && !replacedRuns?.isCutShort(one))
     const children = this.#stopChildrenOf(sequences)
     if (children.length > 0) this.cancel(children)
     // First drop the messages that the filter would have skipped, so that they get no finished
@@ -249,20 +251,26 @@ export class Administration {
 
   /**
    * If the message `run` is in flight, postpones its deferred replacement until `run` leaves
-   * flight. Unless `run` was finished, it is then cancelled.
+   * flight. `run` is not delivered again.
    *
    * @param first the replacement's first child, or else the replacement. Its children wait too.
+   * @param storedDueMs given when the log is opened.
    */
   deliverAfter(run: number, successor: number, first: number, storedDueMs?: number): void {
     const { window, messages } = this.#state
-    if (window.stateOf(run) !== IN_FLIGHT) return
-    messages.replacedRuns ??= new ReplacedRuns(
-      this.#state,
-      this.#context.clock,
-      (ended) => this.cancel([ended], 'replaced'),
-      (one) => this.isPending(one),
-    )
+    const isOpening = storedDueMs !== undefined
+    const isCutShort =
+      isOpening && window.stateOf(run) === WAITING && messages.runs?.stopped.has(run) !== true
+    if (window.stateOf(run) !== IN_FLIGHT && !isCutShort) return
+    messages.replacedRuns ??= new ReplacedRuns(this.#state, this.#context.clock, {
+      cancel: (ended) => this.cancel([ended], 'replaced'),
+      deadLetter: (ended) => this.#context.retries.interrupted(ended),
+      isPending: (one) => this.isPending(one),
+    })
     messages.replacedRuns.add(run, successor, first, storedDueMs)
+    if (isCutShort) messages.replacedRuns.markCutShort(run)
+    // After a crash, a run that the checkpoint lacks would be removed as if it had never started.
+    if (!isOpening) messages.unsavedResponses?.saveSoon()
   }
 
   /**

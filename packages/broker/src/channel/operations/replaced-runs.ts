@@ -17,9 +17,18 @@ interface Successor {
   runCount: number
 }
 
+interface RunChannel {
+  /** Removes a message if it is waiting, and schedules a checkpoint. */
+  cancel(sequence: number): void
+  /** Dead-letters a replaced message that is waiting. */
+  deadLetter(sequence: number): void
+  isPending(sequence: number): boolean
+}
+
 /**
  * The messages that were replaced while in flight, and the replacements that wait for them. When
- * such a run ends, its message gets no further attempt, and the replacement comes due. Nothing here
+ * such a run ends, its message gets no further attempt, and the replacement comes due. `Retries`
+ * dead-letters a run that does not finish. Nothing here
  * is saved: `PendingIds` rebuilds it from the log. See docs/dev/jobs.md#replacing-a-job.
  */
 export class ReplacedRuns {
@@ -30,26 +39,20 @@ export class ReplacedRuns {
   readonly #isDue = new Map<number, boolean>()
   /** The runs that have left flight since the last turn. */
   #ended: number[] = []
+  /** The runs that a restart has ended, and that have no dead letters yet. */
+  readonly #cutShort = new Set<number>()
   readonly #state: ChannelState
   readonly #clock: Clock
-  readonly #cancel: (sequence: number) => void
-  readonly #isPending: (sequence: number) => boolean
+  readonly #channel: RunChannel
 
-  /** @param cancel removes a message if it is waiting, and schedules a checkpoint. */
-  constructor(
-    state: ChannelState,
-    clock: Clock,
-    cancel: (sequence: number) => void,
-    isPending: (sequence: number) => boolean,
-  ) {
+  constructor(state: ChannelState, clock: Clock, channel: RunChannel) {
     this.#state = state
     this.#clock = clock
-    this.#cancel = cancel
-    this.#isPending = isPending
+    this.#channel = channel
   }
 
   /**
-   * @param run is in flight.
+   * @param run is in flight, or was before a restart.
    * @param successor is deferred, or has come due before a restart.
    * @param first the successor's first child, or else the successor.
    * @param storedDueMs when a log is opened: the due time that the successor was published with.
@@ -111,10 +114,28 @@ export class ReplacedRuns {
     return true
   }
 
+  /**
+   * Notes that a run which was just added did not outlast the restart. Its dead letter is left to
+   * {@link endRuns}, because recovery may yet find that it has one.
+   */
+  markCutShort(run: number): void {
+    this.#cutShort.add(run)
+    this.leftFlight(run)
+  }
+
+  isCutShort(run: number): boolean {
+    return this.#cutShort.has(run)
+  }
+
+  /** Whether a message was replaced during its present run. */
+  has(run: number): boolean {
+    return this.#successorOf.has(run)
+  }
+
   /** Whether a run was replaced, and its replacement has been removed since. */
   hasLostSuccessor(run: number): boolean {
     const successor = this.#successorOf.get(run)
-    return successor !== undefined && !this.#isPending(successor.last)
+    return successor !== undefined && !this.#channel.isPending(successor.last)
   }
 
   /** Called in the middle of a change of state, so the work is left to {@link endRuns}. */
@@ -127,10 +148,14 @@ export class ReplacedRuns {
   /** Must be called before the deliveries of each turn. */
   endRuns(): void {
     if (this.#ended.length === 0) return
-    const { window, messages } = this.#state
+    const { window, messages, redelivery } = this.#state
     for (const run of this.#ended.splice(0)) {
       if (!this.#successorOf.has(run) || window.stateOf(run) === IN_FLIGHT) continue
-      this.#cancel(run)
+      if (this.#cutShort.delete(run) && window.stateOf(run) === WAITING) {
+        this.#channel.deadLetter(run)
+        redelivery.drop()
+      }
+      this.#channel.cancel(run)
       for (const one of this.#forget(run))
         if (window.stateOf(one) === DEFERRED) messages.defer(one, this.#clock.now())
     }

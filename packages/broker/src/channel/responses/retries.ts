@@ -30,6 +30,11 @@ import type { WindowView } from '../../window/window.ts'
 /** The longest random delay for a suspect, as a fraction of the message timeout. */
 const SUSPECT_JITTER = 0.25
 const SUSPECT_WARNING_MS = 60_000
+/** For the dead letter of a replaced run that has reported no error of its own. */
+const UNFINISHED: ReportedFailure = {
+  isRejected: false,
+  error: 'it was replaced while it ran, and that run did not finish',
+}
 
 /** `isSilent` is set if nsqd itself reports the failure, for a worker that has fallen silent. */
 type Report = ReportedFailure & { readonly isSilent?: boolean }
@@ -114,8 +119,12 @@ export class Retries<C extends RetryingLog> {
     else if (why === 'requeued') this.#messages.handled(sequence)
     if (counts || isRejected) this.#countFailure(attempts === 1)
     const isExhausted = counts && maxAttempts > 0 && attempts >= maxAttempts
-    if (isRejected || isExhausted || this.#hasLostSuccessor(sequence)) {
+    if (isRejected || isExhausted) {
       this.#deadLetter(sequence, isRejected ? 'rejected' : why, consumer, report)
+      return
+    }
+    if (this.#isReplaced(sequence)) {
+      this.#deadLetter(sequence, why, consumer, report?.error === undefined ? UNFINISHED : report)
       return
     }
     this.#keepRun(sequence, consumer)
@@ -139,9 +148,10 @@ export class Retries<C extends RetryingLog> {
     const attempts = this.#window.attemptsOf(sequence)
     const policy = this.#policyOf(sequence)
     const isExhausted = policy.maxAttempts > 0 && attempts >= policy.maxAttempts
-    if ((isExhausted && wasAlone) || this.#hasLostSuccessor(sequence)) {
+    const isFatal = isExhausted && wasAlone
+    if (isFatal || this.#isReplaced(sequence)) {
       this.#countFailure(true)
-      this.#deadLetter(sequence, 'connection lost', consumer)
+      this.#deadLetter(sequence, 'connection lost', consumer, isFatal ? undefined : UNFINISHED)
       return
     }
     this.#keepRun(sequence, consumer)
@@ -166,7 +176,7 @@ export class Retries<C extends RetryingLog> {
    */
   workerLost(sequence: number, consumer: Owner, { crash, sinceMs, silence }: LostWorker): void {
     const policy = this.#policyOf(sequence)
-    if (policy.maxAttempts > 0 || this.#hasLostSuccessor(sequence)) {
+    if (policy.maxAttempts > 0 || this.#isReplaced(sequence)) {
       this.#interruptRun(sequence, consumer, policy, crash, silence)
       return
     }
@@ -208,7 +218,7 @@ export class Retries<C extends RetryingLog> {
       fatalCount = interruptions.add(sequence, crash, maxAttempts)
       if (!wasSuspect && interruptions.isSuspect(sequence)) this.#warnOfSuspect(sequence)
     }
-    if (fatalCount === 0 && !this.#hasLostSuccessor(sequence)) {
+    if (fatalCount === 0 && !this.#isReplaced(sequence)) {
       this.#keepRun(sequence, consumer)
       this.#window.uncount(sequence)
       this.#keepError(sequence, silence)
@@ -216,8 +226,8 @@ export class Retries<C extends RetryingLog> {
       return
     }
     const isSilent = silence !== undefined
-    const runs = fatalCount === 0 ? 'its run' : `${fatalCount} runs in a row`
-    const error = silence ?? `its worker crashed or stopped during ${runs}`
+    const crashes = `its worker crashed or stopped during ${fatalCount} runs in a row`
+    const error = silence ?? (fatalCount === 0 ? UNFINISHED.error : crashes)
     this.#countFailure(true)
     this.#deadLetter(sequence, isSilent ? 'timed out' : 'connection lost', consumer, {
       isRejected: false,
@@ -226,9 +236,13 @@ export class Retries<C extends RetryingLog> {
     })
   }
 
-  /** A replaced run gets no further attempt. Without its replacement, only a dead letter shows that the job was not done. */
-  #hasLostSuccessor(sequence: number): boolean {
-    return this.#messages.replacedRuns?.hasLostSuccessor(sequence) === true
+  /**
+   * A replaced run gets no further attempt, and its replacement may be other work. So only a dead
+   * letter shows that the job was not done. A run that was told to stop is cancelled instead.
+   */
+  #isReplaced(sequence: number): boolean {
+    const { replacedRuns, runs } = this.#messages
+    return replacedRuns?.has(sequence) === true && runs?.stopped.has(sequence) !== true
   }
 
   #warnOfSuspect(sequence: number): void {
@@ -247,7 +261,9 @@ export class Retries<C extends RetryingLog> {
     const jobs = (this.#messages.unhandled ??= new UnhandledJobs())
     const forMs = jobs.add(sequence, now)
     this.#channelLog.channel.throttle?.refund()
-    if ((forMs >= MAX_UNHANDLED_MS && policy.maxAttempts > 0) || this.#hasLostSuccessor(sequence)) {
+    // The job has not started, so a replacement takes its place like that of any waiting job.
+    const hasLostSuccessor = this.#messages.replacedRuns?.hasLostSuccessor(sequence) === true
+    if ((forMs >= MAX_UNHANDLED_MS && policy.maxAttempts > 0) || hasLostSuccessor) {
       this.#countFailure(true)
       this.#deadLetter(sequence, 'requeued', consumer, report)
       return
@@ -284,6 +300,10 @@ export class Retries<C extends RetryingLog> {
 
   /** Requeues a message that is in flight when nsqd stops serving its log. */
   interrupted(sequence: number): void {
+    if (this.#isReplaced(sequence)) {
+      this.#deadLetter(sequence, 'connection lost', undefined, UNFINISHED)
+      return
+    }
     if (!countsInterruptions(this.#channelLog.settings)) this.#window.uncount(sequence)
     this.deliverSoon(sequence)
   }
