@@ -4,7 +4,6 @@ import type { EventEmitter } from 'node:events'
 
 import type { Schema } from '@tsq/client'
 
-import { namedQueues } from './arguments/add.ts'
 import { Queue } from './queue.ts'
 import type { ScheduleResult } from './schedule-types.ts'
 import type { JobPage, ListOptions } from './support-types.ts'
@@ -93,13 +92,7 @@ export interface NamedQueue<Jobs, Parsed = Jobs>
  * mail.work({ welcome: ({ data }) => greet(data.to), digest: ({ data }) => sum(data.week) })
  * ```
  */
-export const NamedQueue = new Proxy(Queue, {
-  construct(target, given, subclass): object {
-    const queue = Reflect.construct(target, given, subclass) as object
-    namedQueues.add(queue)
-    return queue
-  },
-}) as unknown as {
+export const NamedQueue = Queue as unknown as {
   // With two type parameters, this signature does not compete for `extends NamedQueue<Jobs>`.
   new <Schemas extends Readonly<Record<string, Schema>>, Jobs extends JobsOf<Schemas>>(
     name: string,

@@ -10,7 +10,7 @@ import { type JobAnswer, parseExactJson } from '@tsq/protocol'
 import { ClosedAtOnce, guard, isOptions, kindOf, unboundText, checkCall } from '@tsq/protocol/calls'
 
 import { addJob, addJobs } from './adding.ts'
-import { ADD, checkAddArguments, namedQueues } from './arguments/add.ts'
+import { ADD, checkAddArguments } from './arguments/add.ts'
 import { JOB_ADVICE, WORK_ADVICE } from './arguments/advice.ts'
 import { NEW_QUEUE, QUEUE_API } from './arguments/api.ts'
 import { holdMsOf, timeoutMsOf } from './arguments/delay.ts'
@@ -235,7 +235,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
    */
   async add(data: Input, options: AddOptions = {}): Promise<AddResult> {
     if (!this) refuse(unboundText(ADD))
-    checkAddArguments(arguments, hasSchema(this.#options), namedQueues.has(this))
+    checkAddArguments(arguments, hasSchema(this.#options))
     const job = newJob(this.#connector, data, options)
     const adding = options.transaction === undefined ? this.#addAtOnce(job) : undefined
     const result = unlessTaken(

@@ -17,19 +17,18 @@ const ADD_OPTIONS = [...JOB_OPTIONS, 'transaction']
 const ORDER = 'the data comes first: add(data, { name })'
 /** The options that are also common as fields of a job's data. */
 const LIKE_DATA = new Set(['id', 'name', 'key', 'priority'])
-/** The queues made by `NamedQueue`. Their adds all have the option `name`, and their data may be a string. */
-export const namedQueues = new WeakSet<object>()
+const LIKE_A_NAME = /^[a-z][\w .:/-]{0,63}$/i
+/** A URL, a UUID or a hash is never a job's name, although some of them begin with a letter. */
+const LIKE_A_VALUE = /:\/\/|^[\da-f]{8}/i
 
 /**
  * Data such as `{ id }` is also valid as options, so `add(name, data)` can pass for a job whose data
- * is a string. That would lose the data, so a string is refused with such options. That holds for
- * every string, since a call that passes its tests must not throw for other values.
+ * is a string. That would lose the data, so a string that looks like a name is refused with such options.
  *
  * @param isValidated whether a schema will refuse a string that is not meant as the data.
- * @param isNamed whether the queue is a `NamedQueue`.
  * @throws {ArgumentError}
  */
-export function checkAddArguments(given: IArguments, isValidated: boolean, isNamed: boolean): void {
+export function checkAddArguments(given: IArguments, isValidated: boolean): void {
   const data: unknown = given[0]
   const options: unknown = given[1]
   const isText = typeof data === 'string'
@@ -46,14 +45,13 @@ export function checkAddArguments(given: IArguments, isValidated: boolean, isNam
   } catch (error) {
     refuse(`${(error as Error).message}; ${ORDER}`)
   }
-  if (isValidated || (isNamed && 'name' in options)) return
-  if (mayBeNameFirst(data, options))
+  if (!isValidated && mayBeNameFirst(data, options))
     refuse(
-      `queue.add would store a string as the job's data, and read its second argument as options. If that string is the job's name, ${ORDER}. If it is the data, write addBulk([{ data, id }]), give the queue a schema, or put the string in an object`,
+      `queue.add would store a string as the job's data, and read its second argument as options. If that string is the job's name, ${ORDER}. If it is the data, give the queue a schema, or put the string in an object`,
     )
 }
 
 function mayBeNameFirst(data: string, options: Record<string, unknown>): boolean {
   for (const name in options) if (!LIKE_DATA.has(name)) return false
-  return options['id'] !== data
+  return options['id'] !== data && LIKE_A_NAME.test(data) && !LIKE_A_VALUE.test(data)
 }

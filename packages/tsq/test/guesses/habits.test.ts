@@ -66,7 +66,7 @@ test('calls that are right cause no warning', async (t) => {
     await queue.add('welcome')
     await queue.add('account-7', { id: 'account-7' })
     await queue.add('welcome', { id: 'a', delay: '1h' })
-    await queue.addBulk([{ data: 'https://example.com/?a=1', id: 'b' }])
+    await queue.add('https://example.com/?a=1', { id: 'b' })
     await queue.add({ tags: {}, seen: new Set(), at: new Date(), url: new URL('http://a/') })
     await queue.add({})
     queue.on('failed', (error, job) => [error, job]).once('completed', ({ id }) => id)

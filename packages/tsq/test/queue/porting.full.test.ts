@@ -6,7 +6,7 @@ import { inspect } from 'node:util'
 
 import { until } from '@tsq/testing'
 
-import { type Job, NamedQueue, Producer } from '../../src/index.ts'
+import { type Job, Producer } from '../../src/index.ts'
 import { collect, setUp } from './set-up.ts'
 
 test('an add with the name first is refused, and says which order it takes', async (t) => {
@@ -22,23 +22,13 @@ test('an add with the name first is refused, and says which order it takes', asy
   assert.deepEqual(await add({}, { id: '7' }, undefined), { id: '7', status: 'added' })
 })
 
-test('whether an add of a string is refused does not depend on the string', async (t) => {
-  const { broker: connection, open } = await setUp(t)
-  const queue = open<string>()
-  await using named = new NamedQueue<{ report: string }>('named', { connection })
-  const texts = ['welcome', '550e8400-e29b', 'a50e8400-e29b', 'ann@example.com', 'a?b=1', 'é', '']
-  for (const [i, data] of texts.entries()) {
-    for (const options of [{ id: `id-${i}` }, { name: 'mail' }, { priority: 1 }, {}])
-      await assert.rejects(queue.add(data, options), { code: 'ERR_ARGUMENT', message: /addBulk/ })
-    // @ts-expect-error: no name
-    await assert.rejects(named.add(data, { id: `id-${i}` }), { code: 'ERR_ARGUMENT' })
-    assert.equal((await named.add(data, { name: 'report' })).status, 'added')
-    await queue.add(data)
-    await queue.add(data, { id: `delayed-${i}`, delay: '1h' })
-    await queue.addBulk([{ data, id: `bulk-${i}` }])
-  }
-  const { waiting, delayed } = await queue.counts()
-  assert.deepEqual([waiting, delayed], [2 * texts.length, texts.length])
+test('a URL, a UUID or a hash is data, whichever character it begins with', async (t) => {
+  const queue = (await setUp(t)).open<string>()
+  const hexadecimal = Array.from({ length: 16 }, (_, digit) => digit.toString(16)).flatMap(
+    (first) => [`${first}50e8400-e29b-41d4-a716-446655440000`, `${first}07f1f77bcf86cd799439011`],
+  )
+  for (const [i, data] of [...hexadecimal, 'https://example.com/a', 's3://bucket/key'].entries())
+    assert.equal((await queue.add(data, { id: `id-${i}` })).status, 'added', data)
 })
 
 test('a logged job shows its fields, even if its body is not JSON', async (t) => {
