@@ -110,7 +110,10 @@ export const RULES: readonly Rule[] = [
     elsewhere: {
       'a row in the outbox': ['e2e/jobs/outbox.test.ts', 'a row whose id is taken is set aside'],
       "Django's enqueue": ['clients/python/tests/test_django.py', 'test_a_repeated_enqueue_has'],
-      'the web UI': ['packages/tsq/test/pub/web-ui.test.ts', 'its id belongs to other content'],
+      'the web UI': [
+        'packages/tsq/test/pub/web-ui.full.test.ts',
+        'its id belongs to other content',
+      ],
     },
   },
   {
