@@ -28,8 +28,8 @@ interface RunChannel {
 /**
  * The messages that were replaced while in flight, and the replacements that wait for them. When
  * such a run ends, its message gets no further attempt, and the replacement comes due. `Retries`
- * dead-letters a run that does not finish. Nothing here
- * is saved: `PendingIds` rebuilds it from the log. See docs/dev/jobs.md#replacing-a-job.
+ * dead-letters a run that does not finish. Nothing here is saved: `PendingIds` rebuilds it from the
+ * log. See docs/dev/jobs.md#replacing-a-job.
  */
 export class ReplacedRuns {
   readonly #successorOf = new Map<number, Successor>()
