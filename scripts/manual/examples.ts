@@ -29,8 +29,8 @@ const REFERENCE = 'docs/reference/client'
 const REFERENCE_IMPORT = "import { Consumer, Producer, ProducerPool } from '@tsq/client'\n"
 const COMPILER_OPTIONS = {
   strict: true,
-  target: 'ES2025',
-  lib: ['ES2025', 'ESNext.Disposable'],
+  target: 'ES2026',
+  lib: ['ES2026', 'ESNext.Disposable', 'ESNext.Temporal'],
   module: 'NodeNext',
   types: ['node'],
   outDir: 'out',

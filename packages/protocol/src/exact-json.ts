@@ -6,9 +6,6 @@ const MANY_DIGITS = /\d{16}/
 const LONG_INTEGER = /(?:^|[\s:,[])-?\d{16}/
 const INTEGER = /^-?\d{16,}$/
 
-/** TypeDoc's compiler does not know ES2026, which has this method. */
-type RawJson = JSON & { rawJSON(text: string): unknown }
-
 /** Editors on Windows begin a file with one, and `JSON.parse` refuses it. */
 export function withoutByteOrderMark(text: string): string {
   return text.charCodeAt(0) === 0xfeff ? text.slice(1) : text
@@ -45,6 +42,6 @@ export function stringifyExactJson(value: unknown): string | undefined {
     if (!String(error).includes('BigInt')) throw error
   }
   return JSON.stringify(value, (_name, one: unknown) =>
-    typeof one === 'bigint' ? (JSON as RawJson).rawJSON(String(one)) : one,
+    typeof one === 'bigint' ? JSON.rawJSON(String(one)) : one,
   )
 }

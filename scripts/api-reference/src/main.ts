@@ -37,16 +37,25 @@ const OPTIONS: TypeDocOptions & PluginOptions = {
   propertiesFormat: 'table',
   tableColumnSettings: { hideInherited: true, hideModifiers: true, hideOverrides: true },
   logLevel: 'Error',
+  // TypeDoc's older compiler rejects the `lib` of our tsconfig.json and lacks some of its methods. The build checks the types.
+  compilerOptions: {
+    strict: true,
+    stableTypeOrdering: true,
+    exactOptionalPropertyTypes: true,
+    module: 'NodeNext',
+    lib: ['ESNext'],
+    types: ['node'],
+  },
+  skipErrorChecking: true,
 }
 
 async function render(name: string, entryPoints: readonly string[], out: string): Promise<void> {
   const folder = path.join(repository, 'packages', name)
-  const app = await Application.bootstrapWithPlugins({
-    ...OPTIONS,
-    entryPoints: entryPoints.map((file) => path.join(folder, file)),
-    tsconfig: path.join(folder, 'tsconfig.json'),
-    out,
-  })
+  const app = await Application.bootstrapWithPlugins(
+    { ...OPTIONS, entryPoints: entryPoints.map((file) => path.join(folder, file)), out },
+    // Without readers, TypeDoc looks for no tsconfig.json.
+    [],
+  )
   const project = await app.convert()
   if (project === undefined) throw new Error(`TypeDoc cannot read ${name}`)
   if (name === 'client') await addOptionFacts(project, folder)
