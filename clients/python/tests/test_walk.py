@@ -19,7 +19,7 @@ from datetime import date, datetime
 import tsq
 import tsq.testing
 from tsq import _runtime
-from tsq._calls import fake
+from tsq._calls import double
 from tsq._http.waiting import run
 from tsq.testing import FakeServer
 
@@ -217,7 +217,7 @@ class Walk(unittest.TestCase):
 
     def setUp(self):
         # The walk calls `FakeServer.start`, which would keep the calls of later tests from nsqd.
-        self.addCleanup(fake.servers.clear)
+        self.addCleanup(double.servers.clear)
         self.problems = []
 
     def check_refusal(self, label, error, word):

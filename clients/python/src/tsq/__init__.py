@@ -9,6 +9,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from ._arguments.foreign import MODULE_ATTRIBUTES as _ADVICE
+from ._calls.double import use_in_django_tests as _use_in_django_tests
 from ._calls.schedules import FoundSchedule, SchedulePage
 from ._client import AsyncClient, Client
 from ._consumer import Consumer
@@ -26,6 +27,7 @@ from ._found import ChildCounts, FoundJob, JobCounts, JobPage, Outcome
 from ._models import Added, AddStatus, Job, JobState, Message, NewJob, NewMessage, Schedule
 from ._queue import AsyncQueue, Queue
 from ._worker.batches import Batch
+lazy from .testing._django import server_of_test as _server_of_test
 
 __all__ = [
     "AddStatus",
@@ -58,6 +60,9 @@ __all__ = [
     "TsqError",
     "UnavailableError",
 ]
+
+# Django's tests get a FakeServer even if they import only `tsq`. The lambda delays loading it.
+_use_in_django_tests(lambda: _server_of_test())
 
 if not TYPE_CHECKING:
 

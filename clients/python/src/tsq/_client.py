@@ -10,12 +10,12 @@ from ._arguments.calls import explained
 from ._arguments.durations import seconds_until
 from ._arguments.foreign import CLIENT_ATTRIBUTES
 from ._arguments.values import check_name, check_text, check_unicode, describe
-from ._calls import fake
+from ._calls import double
 from ._calls.channel import Channel
 from ._calls.data import check_encoder, encode_data
 from ._calls.declaration import format_settings
 from ._calls.outbox import DEFAULT_TABLE, Outbox, check_topic_name
-from ._calls.outgoing import Outgoing, outgoing_event, settings_for
+from ._calls.outgoing import Outgoing, outgoing_event
 from ._calls.publish_order import PublishOrder
 from ._calls.publishing import Event, Publisher
 from ._calls.sizes import SizeLimit
@@ -84,21 +84,13 @@ class _BaseClient:
             raise TypeError(f"{rule}, not {describe(messages)}")
         checked = [self._outgoing(one) for one in messages]
         with send_span(self._tracing, topic, [one.headers for one in checked]):
-            if (server := fake.active()) is not None:
-                if any(one.key for one in checked):
-                    server._topic(topic).check_event_key()
-                if transaction is None:
-                    headers = (name for one in checked for name in one.headers)
-                    server._topic(topic).check_event_options(settings_for(headers))
-                outcomes = [server._topic(topic).publish(one) for one in checked]
-                if transaction is None:
-                    return results_of("message", checked, outcomes)
-            elif transaction is not None:
-                check_topic_name(topic)
-                await self._size_limit.check(waiter, checked)
-                await Outbox(topic, self._outbox_table).publish(waiter, transaction, checked)
-            else:
+            if (server := double.active()) is not None:
+                return server._publish(topic, checked, transaction)
+            if transaction is None:
                 return await self._send(waiter, topic, [Event(one) for one in checked])
+            check_topic_name(topic)
+            await self._size_limit.check(waiter, checked)
+            await Outbox(topic, self._outbox_table).publish(waiter, transaction, checked)
         return [new_added(one.id, "outbox") for one in checked]
 
     def _outgoing(self, message: object) -> Outgoing:
@@ -165,7 +157,7 @@ class _BaseClient:
     async def _declare(self, waiter: Waiter, topic: str, name: str, given: Settings | None) -> None:
         _check_names(topic, name)
         settings = format_settings(given)
-        if (server := fake.active()) is not None:
+        if (server := double.active()) is not None:
             server._declare(topic, name, settings)
             return
         channel = Channel(self._transport, topic, name)

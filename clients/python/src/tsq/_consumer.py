@@ -9,7 +9,7 @@ from typing import Self
 
 from ._arguments.calls import explained
 from ._arguments.values import integer_of
-from ._calls import fake
+from ._calls import double
 from ._calls.channel import Channel
 from ._http.waiting import warn_if_on_event_loop
 from ._models import Duration, Message, read_message
@@ -147,7 +147,7 @@ class Consumer:
     def _needs_start(self) -> bool:
         if self._running is not None or self._stop.is_set():
             raise RuntimeError("a consumer runs only once; call consumer() again for another")
-        self._is_fake = fake.active() is not None
+        self._is_fake = double.active() is not None
         return not self._is_fake
 
     def _is_starting(self, running: Future[None] | asyncio.Task[None]) -> bool:

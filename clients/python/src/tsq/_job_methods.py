@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from ._arguments.calls import explained
 from ._arguments.durations import run_time_of
 from ._arguments.values import id_of
-from ._calls import fake, operations
+from ._calls import double, operations
 from ._calls.data import encode_data
 from ._calls.following import Changes, Updates, result_of
 from ._calls.hold import Hold
@@ -36,7 +36,7 @@ class _Methods:
     if TYPE_CHECKING:
 
         @property
-        def _jobs(self) -> Jobs | fake.Topic: ...
+        def _jobs(self) -> Jobs | double.Topic: ...
 
     async def _result(
         self, waiter: Waiter, id: str, timeout: Duration | None, transaction: object

@@ -17,7 +17,7 @@ from ._arguments.job import (
     warns_if_attempts_is_none,
 )
 from ._arguments.values import check_name, check_text, describe, id_of, integer_of
-from ._calls import fake, operations
+from ._calls import double, operations
 from ._calls.children import children_of
 from ._calls.data import check_encoder, encode_data
 from ._calls.declaration import format_schedules, format_settings, settings_of
@@ -170,12 +170,10 @@ class _BaseQueue:
             raise TypeError("a queue does not support `in`; write find(id)")
 
     @property
-    def _jobs(self) -> Jobs | fake.Topic:
-        if (server := fake.active()) is None:
+    def _jobs(self) -> Jobs | double.Topic:
+        if (server := double.active()) is None:
             return self._real_jobs
-        (topic := server._topic(self.name)).configure(self._channel.settings)
-        topic.check_schedules(self._channel.schedules())
-        return topic
+        return server._queue(self.name, self._channel.settings, self._channel.schedules())
 
     async def _add(
         self, waiter: Waiter, jobs: Iterable[NewJob], transaction: object

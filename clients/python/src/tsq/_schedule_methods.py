@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Literal, cast
 
 from ._arguments.calls import explained
 from ._arguments.values import describe
-from ._calls import fake, schedules
+from ._calls import double, schedules
 from ._calls.declaration import format_schedule
 from ._calls.jobs import Jobs
 from ._calls.queue_channel import QueueChannel
@@ -26,7 +26,7 @@ class _Methods:
     if TYPE_CHECKING:
 
         @property
-        def _jobs(self) -> Jobs | fake.Topic: ...
+        def _jobs(self) -> Jobs | double.Topic: ...
 
     async def _schedule(self, waiter: Waiter, id: object, schedule: object) -> _Stored:
         id = schedule_id_of(id)

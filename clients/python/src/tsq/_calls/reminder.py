@@ -6,7 +6,9 @@ import weakref
 from collections.abc import Callable
 
 from .._runtime import printable, warn_once
-from . import fake
+
+is_test = False
+"""Whether this process has used a test double, and so need not declare anything."""
 
 
 def remind_of_schedules(owner: object, topic: str) -> Callable[[], object]:
@@ -19,7 +21,7 @@ def remind_of_schedules(owner: object, topic: str) -> Callable[[], object]:
 
 def _warn(topic: str, pid: int) -> None:
     has_crashed = hasattr(sys, "last_value") and not hasattr(sys, "ps1")
-    if pid == os.getpid() and not fake.was_used and not has_crashed:
+    if pid == os.getpid() and not is_test and not has_crashed:
         warn_once(
             f"{printable(topic)}: this process has not sent the queue's schedules to nsqd, since it"
             " has not used the queue; unless a worker declares them, call declare()"

@@ -10,7 +10,7 @@ from concurrent.futures import Future
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 
 from .._arguments.values import describe, integer_of
-from .._calls import fake
+from .._calls import double
 from .._calls.channel import Channel
 from .._models import Duration, seconds_of
 from .._runtime import start_thread
@@ -125,7 +125,7 @@ class Session:
 
     def _prepare(self) -> None:
         """This forks, so call it before any worker starts a thread."""
-        if fake.active() is not None:
+        if double.active() is not None:
             advice = "call its run() instead, or reach nsqd within `with tsq.testing.RealServer():`"
             raise RuntimeError(f"a FakeServer has no workers; {advice}")
         if self._has_children:

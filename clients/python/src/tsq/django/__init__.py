@@ -6,9 +6,10 @@
 Django before 6.0 needs the package `django-tasks`.
 """
 
-from ._backend import Backend, fake_server
+from ._backend import Backend
 from ._children import child
 from ._job_options import job_options
 from ._running import current_job
+lazy from ..testing._django import fake_server
 
 __all__ = ["Backend", "child", "current_job", "fake_server", "job_options"]

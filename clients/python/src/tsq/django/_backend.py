@@ -14,13 +14,11 @@ from django.db import DEFAULT_DB_ALIAS
 from django.utils import timezone
 
 from .._arguments.values import id_of
-from .._calls import fake
 from .._http.transport import enqueue_timeout_of
 from .._models import Added, Job, Json, NewJob
 from .._queue import AsyncQueue, Queue
 from .._runtime import warn_once
 from .._worker.handlers import Unhandled
-from ..testing import FakeServer
 from ._advice import FOR_TASKS
 from ._children import Child
 from ._commit import at_once, send_after_commit, transactions_to_await
@@ -56,13 +54,6 @@ def _keeps_results(*levels: Json) -> bool:
             if (value := given.get("keep_results")) is not None:
                 return value in (True, "yes", "true")
     return False
-
-
-def fake_server() -> FakeServer:
-    """In a test, the `FakeServer` that has its tasks. Each test begins with an empty one."""
-    if not isinstance(server := fake.active(), FakeServer):
-        raise RuntimeError("tasks go to nsqd, since this is outside a test or within a RealServer")
-    return server
 
 
 class Backend(BaseTaskBackend):

@@ -11,7 +11,7 @@ from weakref import WeakKeyDictionary
 from django.db import connections
 from django.db.transaction import TransactionManagementError
 
-from .._calls import fake
+from .._calls import double
 from .._errors import UnavailableError
 from .._runtime import log, printable
 
@@ -121,7 +121,7 @@ class _HeldCall:
         self._commits = commits
         self._label = label
         self._send = send
-        self._fake_server = fake.active()
+        self._fake_server = double.active()
 
     def note_commit(self, db: Any) -> None:
         self._commits -= 1
@@ -151,7 +151,7 @@ class _HeldCall:
         # A test's task must not reach nsqd, even if its FakeServer has ended before the commit.
         server: Any = self._fake_server
         try:
-            with nullcontext() if server is None or server is fake.active() else server:
+            with nullcontext() if server is None or server is double.active() else server:
                 self._send()
         except Exception as error:
             if isinstance(error, UnavailableError):

@@ -8,7 +8,7 @@ from typing import Any
 from django.db import connections
 
 from .._arguments.values import id_of
-from .._calls import fake
+from .._calls import double
 from .._calls.outgoing import Outgoing
 from .._errors import UnavailableError
 from .._found import FoundJob, Outcome
@@ -23,7 +23,7 @@ from ._held_changes import HeldChanges
 
 def faked_transactions(database: str) -> list[Any]:
     """A `FakeServer` writes no rows that could roll back, so its calls wait for the commit."""
-    if fake.active() is None:
+    if double.active() is None:
         return []
     db = connections[database]
     return [db] if db.in_atomic_block and db.commit_on_exit and not is_in_test_case(db) else []
@@ -90,7 +90,7 @@ class OutboxQueue(HeldChanges):
         stop = partial(super().cancel, running=True)
         if not (databases := transactions_to_await()):
             return stop(id)
-        targets = [id] if fake.active() is not None else self._message_ids(id)
+        targets = [id] if double.active() is not None else self._message_ids(id)
 
         def stop_targets(_: str) -> bool:
             outcomes = [stop(target) for target in targets]
@@ -118,7 +118,7 @@ class OutboxQueue(HeldChanges):
 
     def _in_outbox(self, id: str) -> Outcome | None:
         """A change in nsqd would overtake the rows that the outbox has for this id."""
-        if fake.active() is not None:
+        if double.active() is not None:
             return None
         outbox, db = self._real_jobs.outbox, connections[self._database]
         return (

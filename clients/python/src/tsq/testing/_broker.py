@@ -16,13 +16,13 @@ from typing import Any, Self
 from urllib.parse import urlencode
 from urllib.request import ProxyHandler, build_opener
 
-from ._arguments.calls import explained
-from ._arguments.values import describe
-from ._calls import fake
-from ._client import Client
-from ._consumer import Consumer, EventHandler
-from ._errors import Reject
-from ._http.waiting import is_on_event_loop
+from .._arguments.calls import explained
+from .._arguments.values import describe
+from .._calls import double
+from .._client import Client
+from .._consumer import Consumer, EventHandler
+from .._errors import Reject
+from .._http.waiting import is_on_event_loop
 
 _PATIENCE = 60.0
 _POLL = 0.01
@@ -71,8 +71,8 @@ class Broker:
                 return found[1] if found else None
 
             self.url = _until(address, "tsq up has not started")
-            fake.servers.append(None)  # Django's tests would otherwise get a FakeServer.
-            stack.callback(fake.servers.remove, None)
+            double.servers.append(None)  # Django's tests would otherwise get a FakeServer.
+            stack.callback(double.servers.remove, None)
             self._stack = stack.pop_all()
         return self
 

@@ -3,7 +3,7 @@
 import json
 from decimal import Decimal
 
-from ._calls.outgoing import DUE_TOLERANCE_MS, Outgoing
+from .._calls.outgoing import DUE_TOLERANCE_MS, Outgoing
 
 _DUE_HEADERS = ("##due", "##due_in")
 

@@ -1,6 +1,6 @@
 """The schedules of a `FakeServer`'s queue, which it stores but does not run."""
 
-from ._models import Json
+from .._models import Json
 
 
 class FakeSchedules:

@@ -3,9 +3,9 @@
 import time
 from collections.abc import Callable
 
-from ._calls.following import refusal_of
-from ._http.waiting import Waiter
-from ._models import PENDING, Json
+from .._calls.following import refusal_of
+from .._http.waiting import Waiter
+from .._models import PENDING, Json
 
 _POLL = 0.002
 _PATIENCE = 5.0

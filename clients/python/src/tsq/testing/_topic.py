@@ -2,25 +2,25 @@
 
 import json
 from base64 import b64decode, b64encode
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from itertools import count
 
-from ._calls.children import NEEDS_RESULTS, problem_with
-from ._calls.effects import useless_key, uses_keys
-from ._calls.following import Updates
-from ._calls.hold import Hold
-from ._calls.operations import change, find
-from ._calls.outgoing import SKIP_HEADER, Outgoing, settings_for
-from ._calls.schedules import OPERATIONS as SCHEDULE_OPERATIONS
-from ._calls.taken_ids import Status, results_of
-from ._errors import RefusedError
-from ._fake_content import content_of, has_other_due_time
-from ._fake_schedules import FakeSchedules
-from ._fake_updates import FakeUpdates
-from ._found import FoundJob
-from ._http.waiting import Waiter
-from ._models import PENDING, Added, AddStatus, JobState, Json, Notices
+from .._calls.children import NEEDS_RESULTS, problem_with
+from .._calls.effects import useless_key, uses_keys
+from .._calls.following import Updates
+from .._calls.hold import Hold
+from .._calls.operations import change, find
+from .._calls.outgoing import SKIP_HEADER, Outgoing, settings_for
+from .._calls.schedules import OPERATIONS as SCHEDULE_OPERATIONS
+from .._calls.taken_ids import Status, results_of
+from .._errors import RefusedError
+from .._found import FoundJob
+from .._http.waiting import Waiter
+from .._models import PENDING, Added, AddStatus, JobState, Json, Notices, new_added
+from ._content import content_of, has_other_due_time
+from ._schedules import FakeSchedules
+from ._updates import FakeUpdates
 
 _JOB_ID_SECONDS = 3600
 _MESSAGE_ID_SECONDS = 300
@@ -109,7 +109,7 @@ class Entry:
 
 
 class FakeTopic:
-    """Implements `fake.Topic`."""
+    """Implements `double.Topic`."""
 
     def __init__(self, clock: Clock, name: str) -> None:
         self.is_paused = False
@@ -169,18 +169,21 @@ class FakeTopic:
                 advice = "omit the key, or give the queue order_by=key"
                 raise RefusedError("INVALID_SCHEDULE", f"{problem}; {advice}")
 
-    def check_event_key(self) -> None:
-        if not self._takes_keys:
+    def publish(self, messages: list[Outgoing], transaction: object) -> list[Added]:
+        if any(one.key for one in messages) and not self._takes_keys:
             problem = f"the key orders nothing, because topic {self._name} has no order_by"
             raise RefusedError("KEY_UNUSED", f'{problem}; declare it with {{"order_by": "key"}}')
-
-    def check_event_options(self, settings: Iterable[str]) -> None:
-        for setting in sorted(settings):
+        if transaction is not None:
+            for one in messages:
+                self._store_message(one)
+            return [new_added(one.id, "outbox") for one in messages]
+        for setting in sorted(settings_for(name for one in messages for name in one.headers)):
             if self._settings.get(setting) is None:
                 problem = f"an option has no effect, because topic {self._name} lacks the setting"
                 raise RefusedError("OPTION_UNUSED", f"{problem} {setting}; declare it")
+        return results_of("message", messages, [self._store_message(one) for one in messages])
 
-    def publish(self, message: Outgoing) -> Status:
+    def _store_message(self, message: Outgoing) -> Status:
         earlier = self._by_id.get(message.id)
         uses_ids = self._settings.get("dedupe_by") not in (False, "off", "body")
         if uses_ids and earlier and self._clock.now - earlier.added < _MESSAGE_ID_SECONDS:

@@ -1,10 +1,4 @@
-"""Tests an application without nsqd, or with a `Broker` of its own.
-
-with FakeServer() as server:
-    sign_up("ann@example.com")
-    assert [job.data for job in server.jobs("mail")] == [{"to": "ann@example.com"}]
-    server.run("mail", send_mail)
-"""
+"""`FakeServer` and `RealServer`, with which a test chooses where its calls go."""
 
 import asyncio
 import time
@@ -14,19 +8,27 @@ from contextvars import Context, copy_context
 from heapq import nsmallest
 from typing import Any
 
-from ._arguments.calls import explained
-from ._arguments.values import check_name
-from ._broker import Broker
-from ._calls import fake
-from ._errors import HoldQueue, Postpone, Reject
-from ._fake_topic import Clock, Entry, FakeTopic
-from ._http.waiting import is_on_event_loop
-from ._models import Duration, Job, Json, Message, Notices, read_job, read_message, seconds_of
-from ._runtime import warn_once
-from ._worker.batches import Batch, Outcomes, outcomes_of
-from ._worker.handlers import Around, Handler, Handlers, Remainder, unwrap
-
-__all__ = ["Broker", "FakeServer", "RealServer"]
+from .._arguments.calls import explained
+from .._arguments.values import check_name
+from .._calls import double, reminder
+from .._calls.outgoing import Outgoing
+from .._errors import HoldQueue, Postpone, Reject
+from .._http.waiting import is_on_event_loop
+from .._models import (
+    Added,
+    Duration,
+    Job,
+    Json,
+    Message,
+    Notices,
+    read_job,
+    read_message,
+    seconds_of,
+)
+from .._runtime import warn_once
+from .._worker.batches import Batch, Outcomes, outcomes_of
+from .._worker.handlers import Around, Handler, Handlers, Remainder, unwrap
+from ._topic import Clock, Entry, FakeTopic
 
 _Runs = Iterator[tuple[Context, Coroutine[Any, Any, None], ExitStack]]
 _MAX_RUNS = 10_000
@@ -54,12 +56,12 @@ class FakeServer:
         return self.__enter__()
 
     def __enter__(self) -> FakeServer:
-        self._was_entered = fake.was_used = True
-        fake.servers.append(self)
+        self._was_entered = reminder.is_test = True
+        double.servers.append(self)
         return self
 
     def __exit__(self, *_: object) -> None:
-        fake.servers.remove(self)
+        double.servers.remove(self)
 
     async def __aenter__(self) -> FakeServer:
         return self.__enter__()
@@ -149,6 +151,14 @@ class FakeServer:
                     if outcome is not None:
                         raise outcome
 
+    def _queue(self, name: str, settings: Json, schedules: dict[str, Json]) -> FakeTopic:
+        (topic := self._topic(name)).configure(settings)
+        topic.check_schedules(schedules)
+        return topic
+
+    def _publish(self, topic: str, messages: list[Outgoing], transaction: object) -> list[Added]:
+        return self._topic(topic).publish(messages, transaction)
+
     def _declare(self, topic: str, channel: str, settings: Json) -> None:
         self._topic(topic).configure(settings)
         if "filter" in settings:
@@ -159,7 +169,7 @@ class FakeServer:
 
     def _pending(self, name: str, parameter: str) -> list[Entry]:
         check_name(name, parameter, "mail")
-        if not self._was_entered and self is not fake.active():
+        if not self._was_entered and self is not double.active():
             warn_once("a FakeServer gets calls only within `with FakeServer() as server:`")
         return self._topic(name).pending()
 
@@ -228,11 +238,11 @@ class RealServer:
         return self.__enter__()
 
     def __enter__(self) -> RealServer:
-        fake.servers.append(None)
+        double.servers.append(None)
         return self
 
     def __exit__(self, *_: object) -> None:
-        del fake.servers[max(i for i, server in enumerate(fake.servers) if server is None)]
+        del double.servers[max(i for i, server in enumerate(double.servers) if server is None)]
 
 
 def _rank(entry: Entry) -> tuple[int, bool, float]:
