@@ -86,7 +86,7 @@ func TestAWrongPortIsNamedAtOnce(t *testing.T) {
 func TestAnOlderNsqdIsRefusedByName(t *testing.T) {
 	for info, want := range map[string]string{
 		`{"version":"1.3.0","tcp_port":4150}`:                                    "http://old:4151 is an nsqd of NSQ",
-		`{"version":"1.3.0","tcp_port":4150,"features":["queues","durability"]}`: "http://old:4151 is an nsqd that is older than this library",
+		`{"version":"1.3.0","tcp_port":4150,"features":["queues","durability"]}`: "http://old:4151 is an nsqd older than tsq 0.9.0",
 	} {
 		t.Run(want, func(t *testing.T) {
 			s := newStage(t, nil)

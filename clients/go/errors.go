@@ -31,7 +31,7 @@ const (
 	CodeTimeout         = "TIMEOUT"          // no response came in time
 	CodeBadResponse     = "BAD_RESPONSE"     // the response is not nsqd's
 	CodeBadCertificate  = "BAD_CERTIFICATE"  // the server's certificate is not trusted
-	CodeNotSupported    = "NOT_SUPPORTED"    // the address is not nsqd's, or that nsqd is older than the library
+	CodeNotSupported    = "NOT_SUPPORTED"    // the address is not nsqd's, or that nsqd is too old for the library
 	CodeKeepsChanging   = "KEEPS_CHANGING"   // other calls have changed the job each time that Update has read it
 	CodeHeldByOperator  = "HELD_BY_OPERATOR" // EndHold cannot end a hold that an operator has set
 	CodeAuthFailed      = "AUTH_FAILED"      // the secret is wrong

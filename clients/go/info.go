@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// neededFeature is in the /info of an nsqd that has everything that the library uses.
+// neededFeature is in /info from tsq 0.9.0 on, the oldest release that the library supports.
 const neededFeature = "results"
 
 type nodeInfo struct {
@@ -34,7 +34,7 @@ func (n *node) learn(ctx context.Context) error {
 	return n.shareStep(ctx, infoStep, func() error { return n.readInfo(ctx) })
 }
 
-// readInfo checks that this is an nsqd that ignores none of the library's parameters.
+// readInfo checks that this is an nsqd of a supported release.
 func (n *node) readInfo(ctx context.Context) error {
 	var body json.RawMessage
 	err := n.sendJSON(ctx, "GET", "/info", nil, nil, &body)
@@ -62,7 +62,7 @@ func (n *node) readInfo(ctx context.Context) error {
 	case info.TCPPort != 0 && info.Features == nil:
 		return n.unsupported("is an nsqd of NSQ, which has no jobs or events; replace it with tsq's")
 	case info.TCPPort != 0:
-		return n.unsupported("is an nsqd that is older than this library, and lacks the feature " + neededFeature + "; upgrade the servers before the applications")
+		return n.unsupported("is an nsqd older than tsq 0.9.0; upgrade the servers before the applications")
 	case fields["version"] != nil && (len(fields) == 1 || len(fields) == 2 && info.Features != nil):
 		return n.wrongAddress("is an nsqlookupd")
 	}

@@ -116,7 +116,7 @@ def test_an_older_nsqd_is_refused_by_name(proxy, url, topic):
         lambda: Queue(topic, proxy.url).work(print, signals=False),
         lambda: Client(proxy.url).publish(topic, 1),
     ):
-        with pytest.raises(RefusedError, match=f"NOT_SUPPORTED: {proxy.url} .*upgrade the servers"):
+        with pytest.raises(RefusedError, match=f"NOT_SUPPORTED: {proxy.url} .*older than tsq 0.9"):
             call()
     assert set(proxy.paths) == {"/info"}
     assert Queue(topic, [proxy.url, url]).add(1).status == "added"

@@ -258,7 +258,7 @@ def test_django_reads_results(site):
 def test_a_django_task_that_has_finished_without_a_result_is_successful(site, url):
     site.options["keep_results"] = True
     site.run("job_options(answer, id='a').enqueue(1)")
-    # Like a worker of 0.8.0, a plain consumer finishes the job and sends no result.
+    # A plain consumer finishes the job and sends no result.
     target = f"topic={site.queue.name}&channel=workers"
     with urlopen(f"{url}/receive?{target}", b"") as response:
         (message,) = json.load(response)["messages"]

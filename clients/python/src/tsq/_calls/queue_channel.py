@@ -78,7 +78,7 @@ class QueueChannel(Channel):
                 if other is not node:
                     self._declared.pop(other, None)  # It has yet to be told.
         self.settings_in_effect = declared["settings"]
-        self._longest_run_time = declared["limits"].get("max_own_run_time", math.inf) / 1000
+        self._longest_run_time = declared["limits"]["max_own_run_time"] / 1000
         return declared
 
     def warn_of_run_time(self, seconds: float) -> None:

@@ -86,7 +86,7 @@ class Node:
         return self.known_info
 
     async def _learn(self, waiter: Waiter) -> None:
-        """Check that this is an nsqd that ignores none of the library's parameters."""
+        """Check that this is an nsqd of a supported release."""
         try:
             info = await self.send_json("GET", "/info", waiter)
         except RefusedError as error:

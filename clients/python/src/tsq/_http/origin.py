@@ -30,7 +30,7 @@ ABOUT_THE_REQUEST = (400, 401, 407, 413, 414, 431)
 """With these a proxy refuses the request's form, size or login, whether nsqd is up or not."""
 
 NEEDED_FEATURE = "results"
-"""An nsqd whose `/info` lists this has everything that the library uses."""
+"""In `/info` from tsq 0.9.0 on, which is the oldest release that the library supports."""
 
 RIGHT_PORT = "give nsqd's HTTP address, whose port is 4151 by default, or 4152 for https"
 
@@ -53,8 +53,7 @@ def other_daemon(info: Json) -> str | None:
     if "tcp_port" in info:
         if "features" not in info:
             return "an nsqd of NSQ, which has no jobs or events; replace it with tsq's"
-        problem = f"an nsqd that is older than this library, and lacks the feature {NEEDED_FEATURE}"
-        return f"{problem}; upgrade the servers before the applications"
+        return "an nsqd older than tsq 0.9.0; upgrade the servers before the applications"
     if info.keys() <= {"version", "features"}:
         return f"the HTTP port of nsqlookupd; {RIGHT_PORT}"
     return None
