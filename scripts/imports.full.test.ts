@@ -26,7 +26,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   outbox: ['admin', 'client', 'postgres', 'protocol'],
   queue: ['admin', 'client', 'daemon', 'outbox', 'protocol'],
   memberlist: [],
-  expression: [],
+  expression: ['protocol'],
   feeds: ['client', 'daemon', 'expression', 'postgres', 'protocol', 'ui'],
   nsqd: ['admin', 'broker', 'cluster', 'daemon', 'gossip', 'protocol'],
   nsqlookupd: ['daemon', 'gossip', 'protocol'],

@@ -1,4 +1,4 @@
-import { isLosslessNumber } from 'lossless-json'
+import { isLosslessNumber } from '@tsq/protocol/values'
 
 import { microsOf } from './time.ts'
 

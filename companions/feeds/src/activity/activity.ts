@@ -1,4 +1,4 @@
-import { isLosslessNumber, stringifyJson } from '@tsq/daemon/json'
+import { isLosslessNumber } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
 
 import { type FeedId, MAX_NAME_LENGTH, parseFeedId } from '../feed-id.ts'
@@ -52,13 +52,13 @@ export function parseActivity(given: unknown, limits: Limits, nowMs: number): Ac
     actor: requiredText(given, 'actor'),
     verb: requiredText(given, 'verb'),
     object: isObject(given['object'])
-      ? stringifyJson(given['object'])
+      ? JSON.stringify(given['object'])
       : requiredText(given, 'object'),
     ...(target === undefined ? {} : { target }),
   }
   const custom = customFields(given, limits)
   // Without a foreign id, the same time and content are the same activity.
-  const content = (): string => `\0${stringifyJson(withSortedKeys({ ...core, ...custom }))}`
+  const content = (): string => `\0${JSON.stringify(withSortedKeys({ ...core, ...custom }))}`
   return {
     id: activityId(micros, foreignId ?? (givenMicros === undefined ? undefined : content())),
     ...core,
@@ -78,7 +78,7 @@ function withSortedKeys(value: unknown): unknown {
 
 /** @throws {FeedError} `InputException` */
 export function checkSize(activity: object, limits: Limits): void {
-  const bytes = Buffer.byteLength(stringifyJson(activity))
+  const bytes = Buffer.byteLength(JSON.stringify(activity))
   if (bytes > limits.activityBytes) {
     refuse(`activity too large: ${bytes} bytes, the limit is ${limits.activityBytes}`)
   }
@@ -189,6 +189,6 @@ function isNested(value: unknown): value is object {
 
 /** Formats a value for an error message. */
 export function describe(value: unknown): string {
-  const text = stringifyJson(value) ?? 'nothing'
+  const text = JSON.stringify(value) ?? 'nothing'
   return text.length > 60 ? `${text.slice(0, 60)}…` : text
 }

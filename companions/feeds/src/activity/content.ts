@@ -8,7 +8,7 @@
 // removes one target, so that concurrent changes to different targets all take effect. A full update leaves `to` as it is,
 // so after one, "targetsAt" beside "base" has the older stamp of that field.
 
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
 
 import type { FeedId } from '../feed-id.ts'
@@ -127,7 +127,7 @@ function read(content: string | undefined): Content {
 
 function write({ at, targetsAt, base, changes }: Content): string {
   if (changes.length === 0 && targetsAt === undefined)
-    return `${at}\n${base === undefined ? '' : stringifyJson(base)}`
+    return `${at}\n${base === undefined ? '' : JSON.stringify(base)}`
   if (changes.length > MAX_CHANGES && base !== undefined) {
     const surplus = changes.slice(0, -MAX_CHANGES)
     const included = withChanges(base, surplus)
@@ -138,8 +138,8 @@ function write({ at, targetsAt, base, changes }: Content): string {
       changes: changes.slice(-MAX_CHANGES),
     })
   }
-  const text = base === undefined ? '' : stringifyJson(withChanges(base, changes))
-  return `${at} ${stringifyJson({ base, changes, targetsAt })}\n${text}`
+  const text = base === undefined ? '' : JSON.stringify(withChanges(base, changes))
+  return `${at} ${JSON.stringify({ base, changes, targetsAt })}\n${text}`
 }
 
 /** Returns a copy with the changes applied. A change without a value unsets its field. */
@@ -147,7 +147,7 @@ export function withChanges(
   base: Activity,
   changes: readonly { readonly path: string; readonly value?: unknown }[],
 ): Activity {
-  const activity = parseJson(stringifyJson(base)) as Activity
+  const activity = parseJson(JSON.stringify(base)) as Activity
   for (const { path, value } of changes) {
     if (path.startsWith(TARGET_PATH)) setTarget(activity, path.slice(TARGET_PATH.length), value)
     else setField(activity, path.split('.'), value)

@@ -1,6 +1,6 @@
 // In responses every activity has `target`, `foreign_id` and `origin`. The store omits empty fields.
 
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson } from '@tsq/daemon/json'
 
 import type { FeedId } from '../feed-id.ts'
 import type { Activity } from './activity.ts'
@@ -20,7 +20,7 @@ export function responseJson(text: string): string {
     !text.includes('"to":[]') &&
     (target !== undefined || !text.includes('"target":')) &&
     (foreignId !== undefined || !text.includes('"foreign_id":'))
-  if (!isUsual) return stringifyJson(responseFields(parseJson(text) as Activity))
+  if (!isUsual) return JSON.stringify(responseFields(parseJson(text) as Activity))
   if (target !== undefined && foreignId !== undefined) return text
   const missing = (target ? '' : ',"target":""') + (foreignId ? '' : ',"foreign_id":""')
   return `${text.slice(0, -1)}${missing}}`

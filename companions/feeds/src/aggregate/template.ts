@@ -8,7 +8,6 @@
 
 import { strftime, unknownTimeCode } from '@tsq/daemon'
 import { ExpressionError } from '@tsq/expression'
-import { stringifyJson } from '@tsq/daemon/json'
 
 import type { Activity } from '../activity/activity.ts'
 import { parseTime } from '../activity/time.ts'
@@ -203,5 +202,5 @@ class Parser {
 
 function asText(value: unknown): string {
   if (value === undefined || value === null) return ''
-  return typeof value === 'string' ? value : stringifyJson(value)
+  return typeof value === 'string' ? value : JSON.stringify(value)
 }

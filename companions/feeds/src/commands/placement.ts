@@ -1,7 +1,5 @@
 // Adds activities to feeds and removes them. Of two commands about one activity and feed, the later stamp wins.
 
-import { stringifyJson } from '@tsq/daemon/json'
-
 import { actorChanges, stringField } from '../activity/actors.ts'
 import { changed, replaced, textOf } from '../activity/content.ts'
 import { areRemoved, idsIn, removedAt, withId } from '../activity/foreign-ids.ts'
@@ -109,7 +107,7 @@ export function add(
   const sent: Job = { v: 1, op: 'sent', id, at }
   if (feed === undefined) return [sent]
   if (memberships.some((membership) => membership.key === postedMembershipKey(id, feed))) {
-    const details = detailsFor(groups, stringifyJson(activity), at)
+    const details = detailsFor(groups, JSON.stringify(activity), at)
     buffer.set(postedTo(feed) + id, at + details(feed))
   }
   const job: Job = { v: 1, op: 'readers', feed, id, at }

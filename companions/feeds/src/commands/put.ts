@@ -1,8 +1,6 @@
 // Applies `put` commands. A reaction's lists, counts and target feeds change in the same write as the reaction, and
 // only if it changes, so a redelivered command is never counted twice.
 
-import { stringifyJson } from '@tsq/daemon/json'
-
 import { replaced } from '../activity/content.ts'
 import type { FeedId } from '../feed-id.ts'
 import type { Groups } from '../groups.ts'
@@ -56,7 +54,7 @@ export async function put(
   const next = afterPut(old, command, at) as Stored
   if (next === old) return repeatedJobs(name, old)
   if (kind !== 'reaction') {
-    buffer.set(key, stringifyJson(next))
+    buffer.set(key, JSON.stringify(next))
     return []
   }
   await buffer.load(keysAffectedBy(buffer, command))
@@ -64,7 +62,7 @@ export async function put(
   if (isLive(next)) index(buffer, name, next.created, next.value, 1)
   const earlier = old?.created === next.created ? (old.feeds ?? []) : []
   const feeds = [...new Set([...targetsOf(next), ...earlier])].slice(0, MAX_REMEMBERED_FEEDS)
-  buffer.set(key, stringifyJson(feeds.length === 0 ? next : { ...next, feeds }))
+  buffer.set(key, JSON.stringify(feeds.length === 0 ? next : { ...next, feeds }))
   return retarget(buffer, name, old, next, groups)
 }
 

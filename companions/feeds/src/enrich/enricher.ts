@@ -1,5 +1,3 @@
-import { stringifyJson } from '@tsq/daemon/json'
-
 import { countsKey, ownedBy, type Reaction } from '../records/reaction.ts'
 import type { LiveRecord } from '../records/record.ts'
 import { BatchedGets } from '../store/batched-gets.ts'
@@ -59,12 +57,12 @@ export class Enricher {
       this.#texts.derive(id + options, this.#store, async (store) => {
         const resolver = new Resolver(store, wanted)
         const activity = await resolver.activity(id)
-        return activity && { text: stringifyJson(activity), subjects: resolver.subjects }
+        return activity && { text: JSON.stringify(activity), subjects: resolver.subjects }
       })
     return Promise.all(ids.map(async (id, at) => known[at] ?? render(id)))
   }
 
   async reaction(id: string, record: LiveRecord<Reaction>, wanted: Enrichment): Promise<string> {
-    return stringifyJson(await new Resolver(this.#store, wanted).reaction(id, record))
+    return JSON.stringify(await new Resolver(this.#store, wanted).reaction(id, record))
   }
 }

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 
 import { decodeText, type HttpRequest, TextError } from '@tsq/daemon'
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
 
 import { checkDepth, describe } from '../activity/activity.ts'
@@ -81,6 +81,6 @@ export function batchOf<Item>(
 /** @throws {FeedError} `InputException` */
 export function flagOf(fields: Record<string, unknown>, name: string): boolean {
   const { [name]: value = false } = fields
-  const flag = parseFlag(typeof value === 'string' ? value : stringifyJson(value))
+  const flag = parseFlag(typeof value === 'string' ? value : JSON.stringify(value))
   return flag ?? refuse(`${name} must be true or false, not ${describe(value)}`)
 }

@@ -1,6 +1,6 @@
 // Parses the JSON messages of the command and job topics. Publishers are trusted, so only the structure is validated.
 
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
 
 import type { Command, Job } from '../commands/command.ts'
@@ -107,7 +107,7 @@ const JOBS: Readonly<Record<string, readonly Shape[]>> = {
 /** @throws {Error} for an invalid message */
 export function parseCommand(body: string): Command {
   const value = parse(body, COMMANDS)
-  if (!id(value['at'])) throw new Error(`invalid stamp ${stringifyJson(value['at'])}`)
+  if (!id(value['at'])) throw new Error(`invalid stamp ${JSON.stringify(value['at'])}`)
   return value as unknown as Command
 }
 
@@ -123,18 +123,18 @@ function parse(
   const value: unknown = parseJson(body)
   if (!isObject(value)) throw new Error('the message is not a JSON object')
   const { v, op } = value
-  if (v !== 1) throw new Error(`unsupported message version ${stringifyJson(v)}; expected 1`)
+  if (v !== 1) throw new Error(`unsupported message version ${JSON.stringify(v)}; expected 1`)
   if (!optional(matching(STORE_ID))(value['store'])) {
-    throw new Error(`invalid store ${stringifyJson(value['store']).slice(0, 100)}`)
+    throw new Error(`invalid store ${JSON.stringify(value['store']).slice(0, 100)}`)
   }
   const shapes = typeof op === 'string' && Object.hasOwn(known, op) ? known[op]! : []
-  if (shapes.length === 0) throw new Error(`unknown op ${stringifyJson(op)}`)
+  if (shapes.length === 0) throw new Error(`unknown op ${JSON.stringify(op)}`)
   const wrong = shapes.map((shape) =>
     Object.entries(shape).find(([name, isValid]) => !isValid(value[name])),
   )
   if (wrong.includes(undefined)) return value
   const [name] = wrong[0]!
   throw new Error(
-    `invalid ${name} for op ${String(op)}: ${stringifyJson(value[name])?.slice(0, 100)}`,
+    `invalid ${name} for op ${String(op)}: ${JSON.stringify(value[name])?.slice(0, 100)}`,
   )
 }

@@ -1,6 +1,5 @@
 import { Producer, type ProducerOptions, ProducerPool } from '@tsq/client'
 import type { Logger } from '@tsq/daemon'
-import { stringifyJson } from '@tsq/daemon/json'
 
 import type { Stamps } from '../activity/ids.ts'
 import type { Command, CommandBody, Owner } from '../commands/command.ts'
@@ -143,7 +142,7 @@ export class Queue implements AsyncDisposable {
   publish(topic: string, messages: readonly object[]): Promise<void> {
     return this.#producer.publishMany(
       topic,
-      messages.map((message) => stringifyJson(message)),
+      messages.map((message) => JSON.stringify(message)),
     )
   }
 
@@ -183,7 +182,7 @@ export class Queue implements AsyncDisposable {
       this.#probers.map((prober) => {
         const probe = next()
         const publish = (): Promise<void> =>
-          prober.publish(commandTopic(topicPrefix), stringifyJson(probe))
+          prober.publish(commandTopic(topicPrefix), JSON.stringify(probe))
         return this.#await([probe], publish)
       }),
     )

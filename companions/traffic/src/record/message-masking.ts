@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson } from '@tsq/daemon/json'
 
 import { FieldEditor } from '../fields/editor.ts'
 import type { Field } from '../fields/field.ts'
@@ -69,7 +69,7 @@ export class MessageMasking {
   }
 
   #headers(headers: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
-    const json = Buffer.from(stringifyJson(headers))
+    const json = Buffer.from(JSON.stringify(headers))
     const { body } = new FieldEditor((field) => this.#visit(field)).body({
       headers: [],
       body: json,

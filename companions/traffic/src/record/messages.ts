@@ -1,7 +1,7 @@
 // The messages in the body of a publish.
 
 import { HEADERS_LENGTH_BYTES, withHeaders } from '@tsq/protocol'
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson } from '@tsq/daemon/json'
 
 import type { CommandName } from '../nsq/command-names.ts'
 
@@ -34,7 +34,7 @@ export function messagesIn(publish: Publish): readonly RecordedMessage[] | undef
 /** Encodes messages as the body of that command. */
 export function bodyOf(command: CommandName, messages: readonly RecordedMessage[]): Buffer {
   const parts = messages.map(({ body, headers }) =>
-    hasHeaders(command) ? withHeaders(Buffer.from(stringifyJson(headers ?? {})), body) : body,
+    hasHeaders(command) ? withHeaders(Buffer.from(JSON.stringify(headers ?? {})), body) : body,
   )
   if (!isBatch(command)) return Buffer.concat(parts)
   return Buffer.concat([

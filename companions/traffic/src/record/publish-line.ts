@@ -1,5 +1,3 @@
-import { stringifyJson } from '@tsq/daemon/json'
-
 import { safeJson } from '../show/safe-text.ts'
 import { messagesIn } from './messages.ts'
 import type { PublishOutcome } from '../replay/source/ordered.ts'
@@ -12,7 +10,7 @@ export function publishLine({ publish, code }: PublishOutcome): string {
   const { at, connection, topic, command, delayMs, body } = publish
   const messages = messagesIn(publish)
   const { isHttp = false, aliases = [] } = connection.server ?? {}
-  const json = stringifyJson({
+  const json = JSON.stringify({
     // A JSON number would lose digits.
     t: `${at}000`,
     conn: connection.number,

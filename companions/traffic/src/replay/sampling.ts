@@ -1,6 +1,6 @@
 // `--sample` with `--sample-key`: keeps all messages of some keys, and none of the others.
 
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson } from '@tsq/daemon/json'
 import { valueAt } from '@tsq/expression'
 
 import type { RecordedPublish } from '../record/format/recorded.ts'
@@ -54,7 +54,7 @@ export class KeySampler {
 
 export function isKeySampled(key: unknown, share: number): boolean {
   // The number 7 and the string "7" are the same key.
-  return shareOf(hashOf(typeof key === 'string' ? key : stringifyJson(key))) < share
+  return shareOf(hashOf(typeof key === 'string' ? key : JSON.stringify(key))) < share
 }
 
 /** Spreads 32-bit numbers evenly from 0 to 1. The result must never change: users rely on the same sample. */

@@ -1,7 +1,7 @@
 // Truncates, decodes and redacts message bodies for display.
 
 import { readUint32 } from '@tsq/protocol'
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson } from '@tsq/daemon/json'
 
 import type { Redaction } from '../fields/redaction.ts'
 import type { NsqEvent } from '../nsq/event.ts'
@@ -92,7 +92,7 @@ export function textIn(bytes: Uint8Array, isCut: boolean): string | undefined {
 /** Returns undefined if the body is not JSON, since the fields cannot be located then. */
 export function redact(body: Uint8Array, redaction: Redaction): string | undefined {
   try {
-    return stringifyJson(redaction.mask(parseJson(decoder.decode(body))))
+    return JSON.stringify(redaction.mask(parseJson(decoder.decode(body))))
   } catch {
     return undefined
   }

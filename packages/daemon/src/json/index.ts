@@ -1,5 +1,5 @@
-// Reads and writes users' JSON without changing it. Also runs in browsers.
+// Reads users' JSON so that `JSON.stringify` writes the same numbers again. Also runs in browsers.
 
-export { compareNumber, isLosslessNumber } from 'lossless-json'
+export { isLosslessNumber, isSameNumber } from '@tsq/protocol/values'
 export { indentJson, type TokenKind } from './indent.ts'
-export { isJsonObject, parseJson, stringifyJson } from './lossless.ts'
+export { isJsonObject, parseJson } from './lossless.ts'

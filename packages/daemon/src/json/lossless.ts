@@ -1,17 +1,13 @@
-// Users' JSON, with numbers that a double cannot hold, such as 64-bit ids. The built-in functions are several times
-// faster than the library's, so they handle every value that has no such number.
+// Users' JSON, with numbers that a double cannot hold, such as 64-bit ids.
 
-import {
-  compareNumber,
-  isInteger,
-  isLosslessNumber,
-  LosslessNumber,
-  parse,
-  stringify,
-} from 'lossless-json'
+import { isLosslessNumber, isSameNumber, LosslessNumber } from '@tsq/protocol/values'
 
-/** A double keeps 15 digits, unless the exponent is extreme. A match inside a string only costs time. */
+/**
+ * A double keeps 15 digits, unless the exponent is extreme. Other texts are parsed without a reviver, which is
+ * several times faster. A match inside a string only costs time.
+ */
 const POSSIBLY_UNSAFE_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|[\d.]+[eE])/
+const INTEGER = /^-?\d+$/
 
 /**
  * Like `JSON.parse`, but a number that would be rounded becomes a `LosslessNumber`, and a byte order mark is skipped.
@@ -21,18 +17,7 @@ const POSSIBLY_UNSAFE_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|[\d.]+[eE])/
  */
 export function parseJson(given: string): unknown {
   const text = given.startsWith('\ufeff') ? given.slice(1) : given
-  if (!POSSIBLY_UNSAFE_NUMBER.test(text)) return JSON.parse(text)
-  return parse(text, undefined, {
-    parseNumber,
-    onDuplicateKey: ({ newValue }) => newValue,
-  })
-}
-
-/** Like `JSON.stringify`, but writes a `LosslessNumber` with its original digits. */
-export function stringifyJson(value: unknown, indent?: number): string {
-  return hasLosslessNumber(value)
-    ? stringify(value, undefined, indent)!
-    : JSON.stringify(value, undefined, indent)
+  return POSSIBLY_UNSAFE_NUMBER.test(text) ? JSON.parse(text, keepDigits) : JSON.parse(text)
 }
 
 /** Whether a parsed value is a JSON object. */
@@ -42,15 +27,11 @@ export function isJsonObject(value: unknown): value is Record<string, unknown> {
   )
 }
 
-function parseNumber(digits: string): number | LosslessNumber {
-  const value = Number(digits)
-  const isExact = isInteger(digits)
+function keepDigits(_name: string, value: unknown, context?: { source?: string }): unknown {
+  if (typeof value !== 'number') return value
+  const digits = context!.source!
+  const isExact = INTEGER.test(digits)
     ? Number.isSafeInteger(value)
-    : Number.isFinite(value) && compareNumber(String(value), digits) === 0
+    : Number.isFinite(value) && isSameNumber(String(value), digits)
   return isExact ? value : new LosslessNumber(digits)
-}
-
-function hasLosslessNumber(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null) return false
-  return isLosslessNumber(value) || Object.values(value).some(hasLosslessNumber)
 }

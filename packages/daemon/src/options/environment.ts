@@ -1,7 +1,7 @@
 // Options from environment variables: `TSQ_NSQD_DATA_PATH` is nsqd's `--data-path`.
 
 import { nearest, typographyHint } from '@tsq/protocol/values'
-import { distance } from 'fastest-levenshtein'
+import { editDistance } from '@tsq/protocol/values'
 
 import { checkAlias, ConfigError, emptySource, reasonOf } from './config-file.ts'
 import type { OptionSource } from './config-file.ts'
@@ -108,7 +108,7 @@ function unknownVariable(
 /** The rest of a name such as `TSQ_NSQADMN_USER` or `tsq_nsqd_http_auth`; false for other programs' variables. */
 function afterMistypedPrefix(prefix: string, variable: string): string | false {
   const typed = /^[A-Z]+_+[A-Z]+_+/.exec(variable)?.[0] ?? ''
-  const isClose = typed.startsWith('TSQ') && distance(typed, prefix) <= 1
+  const isClose = typed.startsWith('TSQ') && editDistance(typed, prefix) <= 1
   const isSwap = typed.split('').toSorted().join('') === prefix.split('').toSorted().join('')
   return (isClose || isSwap) && variable.slice(typed.length)
 }

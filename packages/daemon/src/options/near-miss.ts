@@ -2,7 +2,7 @@
 // those: the daemon would start open.
 
 import { parseBoolean } from '@tsq/protocol'
-import { distance } from 'fastest-levenshtein'
+import { editDistance } from '@tsq/protocol/values'
 
 import type { Option } from './option.ts'
 import type { OptionTable } from './table.ts'
@@ -91,7 +91,8 @@ function wouldRestrict({ restricts, default: unset }: Option<unknown>, written: 
 /** The number of edits between the names, ignoring case and separators; Infinity if it is more than a slip. */
 function typoCount(typed: string, name: string): number {
   const [a, b] = [lettersOf(typed), lettersOf(name)]
-  const edits = distance(a, b)
+  if (Math.abs(a.length - b.length) > 2) return Infinity
+  const edits = editDistance(a, b)
   const isSwap = a.split('').toSorted().join('') === b.split('').toSorted().join('')
   return edits <= (b.length >= 8 || isSwap ? 2 : 1) ? edits : Infinity
 }

@@ -23,7 +23,7 @@ export function suggestion(name: string, candidates: Iterable<string>): string {
 }
 
 /** The fewest insertions, deletions, substitutions and swaps of adjacent letters that turn one text into the other. */
-function editDistance(a: string, b: string): number {
+export function editDistance(a: string, b: string): number {
   // Row i has the distances from the first i letters of `a` to each prefix of `b`.
   let beforeLast: number[] = []
   let last = Array.from({ length: b.length + 1 }, (_, j) => j)

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto'
 
 import { type Message, type MessageHeaders, NsqError, type Producer } from '@tsq/client'
 import { suffixedId } from '@tsq/daemon'
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson } from '@tsq/daemon/json'
 import { RawJson } from '@tsq/protocol'
 
 /** Headers that the source nsqd has already acted on. */
@@ -37,7 +37,7 @@ export function outgoingOf(message: Message, body: Uint8Array, route: Route): Ou
     topic: route.destination,
     body,
     headers: Object.fromEntries(
-      kept.map(([name, value]) => [name, new RawJson(stringifyJson(value))]),
+      kept.map(([name, value]) => [name, new RawJson(JSON.stringify(value))]),
     ),
     id: own !== undefined && route.isMerged ? suffixedId(own, route.source) : own,
     origin: `${route.source} ${message.id} ${message.timestampNs}`,

@@ -1,6 +1,6 @@
 // Decides which messages nsq_to_nsq passes on, and which of their fields.
 
-import { compareNumber, isJsonObject, isLosslessNumber, parseJson } from '@tsq/daemon/json'
+import { isJsonObject, isLosslessNumber, isSameNumber, parseJson } from '@tsq/daemon/json'
 
 import { encodeGoJson } from './go-json.ts'
 
@@ -66,10 +66,7 @@ function decode(body: Uint8Array): JsonObject | undefined {
 function isEqual(value: unknown, wanted: string): boolean {
   if (typeof value === 'string') return value === wanted
   if (!isNumber(wanted)) return false
-  if (!isLosslessNumber(value)) return value === Number(wanted)
-  // `compareNumber` takes neither a plus sign nor a leading decimal point.
-  const normalized = wanted.replace(/^\+?(-?)/, (_match, sign: string) => `${sign}0`)
-  return compareNumber(value.toString(), normalized) === 0
+  return isLosslessNumber(value) ? isSameNumber(value.digits, wanted) : value === Number(wanted)
 }
 
 function isNumber(text: string): boolean {

@@ -1,5 +1,5 @@
 import type { Message } from '@tsq/client'
-import { isJsonObject, parseJson, stringifyJson } from '@tsq/daemon/json'
+import { isJsonObject, parseJson } from '@tsq/daemon/json'
 
 /** The syntax of `order_by` and `dedupe_by`: `json:` and a JSON pointer. */
 export const KEY_SOURCE = /^json:(?:\/(?:[^/~]|~[01])*)+$/
@@ -44,5 +44,5 @@ function valueAt(body: string, path: readonly string[]): unknown {
 
 function textOf(value: unknown): string | undefined {
   if (value === undefined || value === null || value === '') return undefined
-  return typeof value === 'string' ? value : stringifyJson(value)
+  return typeof value === 'string' ? value : JSON.stringify(value)
 }

@@ -20,7 +20,6 @@ import {
   nsqdTlsOf,
 } from '@tsq/daemon'
 import { argument, CONNECTION, type Invocation, print, UsageError } from '@tsq/daemon/command'
-import { stringifyJson } from '@tsq/daemon/json'
 
 import { counted, json, printable } from './output.ts'
 import { confirm, isInteractive, lossRefusal, safetyOptions } from './safety.ts'
@@ -71,7 +70,7 @@ export function onCluster<R extends AdminResult>(
     const admin = new Admin({ ...adminOptions, requestTimeoutMs })
     try {
       const result = await operation(admin, adminOptions)
-      if (call.options.json) print(stringifyJson(result, 2))
+      if (call.options.json) print(JSON.stringify(result, undefined, 2))
       else if (result.nodes.length > 0) print(...describe(result).map(printable))
       problemsOf(result).forEach(call.warn)
       return result.ok

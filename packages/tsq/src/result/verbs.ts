@@ -2,7 +2,6 @@
 
 import { duration } from '@tsq/daemon'
 import { argument, currentIo, defineVerb, type Invocation, print } from '@tsq/daemon/command'
-import { stringifyJson } from '@tsq/daemon/json'
 import { formatDuration, type JobFailure, type JobView } from '@tsq/protocol'
 
 import { channelArgs } from '../common/channel-argument.ts'
@@ -144,5 +143,5 @@ function jsonOf(call: Call, { job, failure }: End): string {
     progressJson: job?.progress_json,
     resultJson: job?.result_json,
   })
-  return escaped(stringifyJson({ ...facts, ...failure }))
+  return escaped(JSON.stringify({ ...facts, ...failure }))
 }

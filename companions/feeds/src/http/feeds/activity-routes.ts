@@ -1,5 +1,5 @@
 import type { Route } from '@tsq/daemon'
-import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
 
 import {
@@ -170,8 +170,8 @@ async function change(context: Context, { request }: Call): Promise<string> {
   await queue.submit(commands)
   const results = (await readAll(context, ids)).map(responseOf)
   return isBatch
-    ? `"activities":${stringifyJson(results)}`
-    : withoutBraces(stringifyJson(results[0]))
+    ? `"activities":${JSON.stringify(results)}`
+    : withoutBraces(JSON.stringify(results[0]))
 }
 
 async function addToMany(context: Context, { request }: Call): Promise<string> {
@@ -226,7 +226,7 @@ async function send(context: Context, { request, user }: Call): Promise<string> 
     removed,
   }))
   // Go and .NET read the response to a list like that to a single change.
-  return withoutBraces(stringifyJson({ ...results[0], ...(Array.isArray(body) && { results }) }))
+  return withoutBraces(JSON.stringify({ ...results[0], ...(Array.isArray(body) && { results }) }))
 }
 
 async function planTargets(

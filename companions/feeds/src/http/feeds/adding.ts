@@ -1,4 +1,3 @@
-import { stringifyJson } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
 
 import { type Activity, parseActivity } from '../../activity/activity.ts'
@@ -48,7 +47,7 @@ export async function addActivities(context: Context, { request, user }: Call): 
     readTexts(store, ids),
   ])
   const isUnchanged = (activity: Activity, at: number): boolean =>
-    addedAt(memberships[at]) !== undefined && texts[at] === stringifyJson(activity)
+    addedAt(memberships[at]) !== undefined && texts[at] === JSON.stringify(activity)
   const commands = await Promise.all(
     distinct.map(async (activity, at): Promise<CommandBody[]> => {
       const old = texts[at]
@@ -66,7 +65,7 @@ export async function addActivities(context: Context, { request, user }: Call): 
   )
   if (distinct.every(isUnchanged)) await queue.confirm(commands.flat())
   else await queue.submit(commands.flat())
-  const results = activities.map((activity) => withOrigin(responseJson(stringifyJson(activity))))
+  const results = activities.map((activity) => withOrigin(responseJson(JSON.stringify(activity))))
   return isBatch ? `"activities":[${results.join(',')}]` : withoutBraces(results[0]!)
 }
 

@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto'
 
 import type { Route } from '@tsq/daemon'
-import { stringifyJson } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
 
 import { describe, optionalText } from '../../activity/activity.ts'
@@ -67,13 +66,13 @@ async function add(context: Context, { request, user }: Call): Promise<string> {
   const owner = ownerIn(body, user) ?? user
   const value = { data: dataOf(context, body['data']), ...(owner !== undefined && { owner }) }
   return withoutBraces(
-    stringifyJson(entryView(name, await createOne(context, 'entry', name, value))),
+    JSON.stringify(entryView(name, await createOne(context, 'entry', name, value))),
   )
 }
 
 async function read(context: Context, call: Call): Promise<string> {
   const name = nameIn(call)
-  return withoutBraces(stringifyJson(entryView(name, await requireRecord(context, 'entry', name))))
+  return withoutBraces(JSON.stringify(entryView(name, await requireRecord(context, 'entry', name))))
 }
 
 async function replace(context: Context, call: Call): Promise<string> {
@@ -90,7 +89,7 @@ async function replace(context: Context, call: Call): Promise<string> {
     ...(owner !== undefined && { owner }),
   }
   return withoutBraces(
-    stringifyJson(entryView(name, await update(context, 'entry', name, old, value))),
+    JSON.stringify(entryView(name, await update(context, 'entry', name, old, value))),
   )
 }
 
@@ -118,7 +117,7 @@ async function upsert(context: Context, { request }: Call): Promise<string> {
   )
   listOf(entries, 'entries', MAX_BATCH)
   await create(context, 'entry', new Map(entries), 'replace')
-  return `"data":${stringifyJson(collections)}`
+  return `"data":${JSON.stringify(collections)}`
 }
 
 async function select({ store }: Context, { params }: Call): Promise<string> {
@@ -131,7 +130,7 @@ async function select({ store }: Context, { params }: Call): Promise<string> {
   const views = records.flatMap((record, at) =>
     isLive(record) ? [entryView(names[at]!, record)] : [],
   )
-  return `"response":{"data":${stringifyJson(views)}}`
+  return `"response":{"data":${JSON.stringify(views)}}`
 }
 
 async function dropMany(context: Context, { params }: Call): Promise<string> {

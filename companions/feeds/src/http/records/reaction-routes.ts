@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto'
 
 import type { Route } from '@tsq/daemon'
-import { stringifyJson } from '@tsq/daemon/json'
 
 import {
   checkSize,
@@ -81,7 +80,7 @@ async function respondToWrite(
   const { extra } = record.value
   const fields = await respond(context, id, record)
   if (Object.keys(extra).length === 0) return fields
-  return `${fields},"target_feeds_extra_data":${stringifyJson(extra)}`
+  return `${fields},"target_feeds_extra_data":${JSON.stringify(extra)}`
 }
 
 function contentOf(

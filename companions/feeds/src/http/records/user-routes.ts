@@ -1,5 +1,4 @@
 import type { Route } from '@tsq/daemon'
-import { stringifyJson } from '@tsq/daemon/json'
 
 import { refuse } from '../../feed-error.ts'
 import { parseFeedId } from '../../feed-id.ts'
@@ -62,14 +61,14 @@ async function add(context: Context, { request, params, user }: Call): Promise<s
   const record = params.flag('get_or_create')
     ? (await create(context, 'user', new Map([[id, value]]), 'keep'))[0]!.record
     : await createOne(context, 'user', id, value)
-  return withoutBraces(stringifyJson(userView(id, record)))
+  return withoutBraces(JSON.stringify(userView(id, record)))
 }
 
 async function read(context: Context, call: Call): Promise<string> {
   const id = idIn(call)
   const view = userView(id, await requireRecord(context, 'user', id))
   const counts = call.params.flag('with_follow_counts') && (await followCounts(context, id))
-  return withoutBraces(stringifyJson({ ...view, ...counts }))
+  return withoutBraces(JSON.stringify({ ...view, ...counts }))
 }
 
 /** Only follows from `timeline` to `user` feeds count. */
@@ -88,7 +87,7 @@ async function replace(context: Context, call: Call): Promise<string> {
   const [givenId, value] = parseUser(context, { id, ...body })
   if (givenId !== id) refuse('the id of a user cannot be changed')
   const record = await update(context, 'user', id, await requireRecord(context, 'user', id), value)
-  return withoutBraces(stringifyJson(userView(id, record)))
+  return withoutBraces(JSON.stringify(userView(id, record)))
 }
 
 async function drop(context: Context, call: Call): Promise<string> {
@@ -114,7 +113,7 @@ async function addMany(context: Context, { request }: Call): Promise<string> {
     const { record, isWritten } = written[at]!
     return isWritten ? [userView(id, record)] : []
   })
-  return `"created_users":${stringifyJson(views)}`
+  return `"created_users":${JSON.stringify(views)}`
 }
 
 async function readMany({ store }: Context, call: Call): Promise<string> {
@@ -123,7 +122,7 @@ async function readMany({ store }: Context, call: Call): Promise<string> {
   const views = records.flatMap((record, at) =>
     isLive(record) ? [userView(ids[at]!, record)] : [],
   )
-  return `"users":${stringifyJson(views)}`
+  return `"users":${JSON.stringify(views)}`
 }
 
 async function dropMany(context: Context, call: Call): Promise<string> {

@@ -1,6 +1,5 @@
 // What the routes of users, collections and reactions share: checking input, and changing records through the queue.
 
-import { stringifyJson } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
 
 import { checkDepth, describe, optionalText } from '../../activity/activity.ts'
@@ -40,7 +39,7 @@ export function requireData(given: unknown, limits: Limits, name = 'data'): Data
   const data = emptyListAsObject(given === undefined ? {} : given)
   if (!isObject(data)) refuse(`${name} must be an object, not ${describe(data)}`)
   checkDepth(name, data, limits.depth + 1)
-  const bytes = Buffer.byteLength(stringifyJson(data))
+  const bytes = Buffer.byteLength(JSON.stringify(data))
   if (bytes > limits.recordBytes)
     refuse(`${name} too large: ${bytes} bytes, the limit is ${limits.recordBytes}`)
   return data

@@ -1,6 +1,6 @@
 // Keeps out of the report what the recording has masked. The target's responses have those fields in clear text.
 
-import { isJsonObject, stringifyJson } from '@tsq/daemon/json'
+import { isJsonObject } from '@tsq/daemon/json'
 
 import { FieldEditor, fieldsOf } from '../../fields/editor.ts'
 import { editEmbedded } from '../../fields/embedded.ts'
@@ -67,7 +67,7 @@ export class Concealer {
       parent = (parent as Record<Step, unknown> | null | undefined)?.[step]
       return false
     })
-    return this.#withoutSupplied(stringifyJson(isHidden ? MASK : this.#masked(value, path.at(-1))))
+    return this.#withoutSupplied(JSON.stringify(isHidden ? MASK : this.#masked(value, path.at(-1))))
   }
 
   header(name: string, value: string): string {

@@ -1,4 +1,4 @@
-import { compareNumber, isJsonObject, isLosslessNumber } from '@tsq/daemon/json'
+import { isJsonObject, isLosslessNumber, isSameNumber } from '@tsq/daemon/json'
 
 import type { Step } from '../../fields/paths.ts'
 import { changesBetween } from './changes.ts'
@@ -116,7 +116,7 @@ function ownValue(object: Record<string, unknown>, key: string): unknown {
 
 function isSame(one: unknown, other: unknown): boolean {
   if (one === other) return true
-  return isNumber(one) && isNumber(other) && compareNumber(String(one), String(other)) === 0
+  return isNumber(one) && isNumber(other) && isSameNumber(String(one), String(other))
 }
 
 function isNumber(value: unknown): boolean {

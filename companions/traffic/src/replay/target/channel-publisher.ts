@@ -5,7 +5,6 @@ import * as http from 'node:http'
 import { text } from 'node:stream/consumers'
 
 import { hostPort } from '@tsq/daemon'
-import { stringifyJson } from '@tsq/daemon/json'
 
 import type { RecordedMessage } from '../../record/messages.ts'
 import { splitAddress } from '../../tcp/address.ts'
@@ -81,7 +80,7 @@ export class ChannelPublisher {
     const query = new URLSearchParams({ topic, channel })
     const fields: Record<string, string> = {}
     for (const [name, given] of Object.entries(headers ?? {})) {
-      const value = typeof given === 'string' ? given : stringifyJson(given)
+      const value = typeof given === 'string' ? given : JSON.stringify(given)
       const parameter = PARAMETERS.get(name)?.(value)
       if (parameter !== undefined) query.set(...parameter)
       else fields[`x-nsqext-${name}`] = Buffer.from(value).toString('latin1')

@@ -1,7 +1,6 @@
 // Hot with --speed=max: every publish passes through here.
 
 import { ClosedError, NsqError, OutcomeUnknownError, Producer, ServerError } from '@tsq/client'
-import { stringifyJson } from '@tsq/daemon/json'
 import { RawJson, withLimitHint } from '@tsq/protocol'
 
 import type { Account, Tally } from '../nsq/account.ts'
@@ -222,8 +221,8 @@ export class Lane {
           : { delayMs, headers: verbatim(headers) }
       return this.#producer().publish(topic, body, options)
     }
-    const same = stringifyJson(first?.headers)
-    if (messages.every(({ headers }) => stringifyJson(headers) === same)) {
+    const same = JSON.stringify(first?.headers)
+    if (messages.every(({ headers }) => JSON.stringify(headers) === same)) {
       const bodies = messages.map(({ body }) => body)
       return this.#producer().publishMany(topic, bodies, { headers: verbatim(first?.headers) })
     }
@@ -273,6 +272,6 @@ function codeOf(error: unknown): string {
 function verbatim(headers: RecordedMessage['headers']): RecordedMessage['headers'] {
   if (headers === undefined) return undefined
   return Object.fromEntries(
-    Object.entries(headers).map(([name, value]) => [name, new RawJson(stringifyJson(value))]),
+    Object.entries(headers).map(([name, value]) => [name, new RawJson(JSON.stringify(value))]),
   )
 }

@@ -9,7 +9,6 @@ import {
   warningMessage,
 } from '@tsq/admin'
 import { HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
-import { stringifyJson } from '@tsq/daemon/json'
 
 import { notReached } from '../../actions/cluster-admin.ts'
 import type { MessageState, PeekedMessage, PeekResult } from '../../api.ts'
@@ -38,7 +37,7 @@ export function peekRoutes(
 
 /** For responses with message headers, whose numbers must not be rounded. */
 export function losslessReply(value: object): HttpReply {
-  return new HttpReply({ contentType: JSON_TYPE, body: stringifyJson(value) })
+  return new HttpReply({ contentType: JSON_TYPE, body: JSON.stringify(value) })
 }
 
 async function peek(

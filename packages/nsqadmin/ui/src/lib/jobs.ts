@@ -1,6 +1,5 @@
 // The words in which the pages of queues and jobs describe them. They follow the API of `Queue`.
 
-import { stringifyJson } from '@tsq/daemon/json'
 import { formatDuration as formatExactly, parseDuration } from '@tsq/protocol/values'
 import { formatCount, formatDuration, formatSpan } from '@tsq/ui/format'
 
@@ -137,7 +136,7 @@ export function optionsOf(
 }
 
 function optionText(header: string, value: unknown): string {
-  if (typeof value !== 'string') return stringifyJson(value)
+  if (typeof value !== 'string') return JSON.stringify(value)
   // The libraries write this one in milliseconds.
   const ms = header === '##max_run_time' ? parseDuration(value) : undefined
   return ms === undefined ? value : formatExactly(ms)

@@ -3,7 +3,6 @@
 import { useMemo, useState, type ReactNode } from 'react'
 import { Button, classes, Segments } from '@tsq/ui'
 import { formatBytes, formatDate, formatRecent, millisecondsOf } from '@tsq/ui/format'
-import { stringifyJson } from '@tsq/daemon/json'
 
 import type { PeekedMessage, TailedMessage } from '../../../../src/api.ts'
 import {
@@ -140,7 +139,7 @@ function Headers({ headers }: { readonly headers: Readonly<Record<string, unknow
       {entries.map(([name, value]) => (
         <div key={name}>
           <dt>{name}</dt>
-          <dd>{typeof value === 'string' ? value : stringifyJson(value)}</dd>
+          <dd>{typeof value === 'string' ? value : JSON.stringify(value)}</dd>
         </div>
       ))}
     </dl>
