@@ -1,10 +1,6 @@
 // The table "Processing jobs".
 
-import {
-  BasicTracerProvider,
-  InMemorySpanExporter,
-  SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base'
+import { TracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace'
 import { until } from '@tsq/testing'
 import { Queue } from 'tsq'
 import { tracing } from 'tsq/otel'
@@ -373,8 +369,8 @@ export const PROCESSING: readonly Scenario[] = [
     says: '`send` instead of `add`',
     async play(side) {
       const exporter = new InMemorySpanExporter()
-      const tracerProvider = new BasicTracerProvider({
-        spanProcessors: [new SimpleSpanProcessor(exporter)],
+      const tracerProvider = new TracerProvider({
+        spanProcessors: [new SimpleSpanProcessor({ exporter })],
       })
       await side.call({
         bullmq: async ({ library, connection, queue: { name } }) => {

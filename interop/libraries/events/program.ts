@@ -4,11 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { propagation, trace } from '@opentelemetry/api'
 import { W3CTraceContextPropagator } from '@opentelemetry/core'
-import {
-  BasicTracerProvider,
-  InMemorySpanExporter,
-  SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base'
+import { TracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace'
 import { until } from '@tsq/testing'
 import { EventBus, openBroker, Outbox, Queue } from 'tsq'
 import { tracing } from 'tsq/otel'
@@ -27,8 +23,8 @@ const query = (text: string, values?: unknown[]) => {
 
 function recordSpans(): InMemorySpanExporter {
   const exporter = new InMemorySpanExporter()
-  const spanProcessors = [new SimpleSpanProcessor(exporter)]
-  trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors }))
+  const spanProcessors = [new SimpleSpanProcessor({ exporter })]
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors }))
   propagation.setGlobalPropagator(new W3CTraceContextPropagator())
   return exporter
 }

@@ -9,11 +9,11 @@ import {
   W3CTraceContextPropagator,
 } from '@opentelemetry/core'
 import {
-  BasicTracerProvider,
+  TracerProvider,
   InMemorySpanExporter,
   type ReadableSpan,
   SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base'
+} from '@opentelemetry/sdk-trace'
 import { until } from '@tsq/testing'
 
 import { Producer } from '../../src/index.ts'
@@ -24,7 +24,7 @@ import { openFixture } from './fixture.ts'
 const exporter = new InMemorySpanExporter()
 const propagators = [new W3CTraceContextPropagator(), new W3CBaggagePropagator()]
 trace.setGlobalTracerProvider(
-  new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
+  new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }),
 )
 context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
 propagation.setGlobalPropagator(new CompositePropagator({ propagators }))
@@ -165,8 +165,8 @@ test('no propagator or span processor can fail a publish or a handler', async (t
   t.mock.method(propagation, 'extract', broken)
   await using fixture = await openFixture()
   for (const hook of ['onStart', 'onEnd']) {
-    const processor = Object.assign(new SimpleSpanProcessor(exporter), { [hook]: broken })
-    const tracerProvider = new BasicTracerProvider({ spanProcessors: [processor] })
+    const processor = Object.assign(new SimpleSpanProcessor({ exporter }), { [hook]: broken })
+    const tracerProvider = new TracerProvider({ spanProcessors: [processor] })
     const options = { tracing: tracing({ tracerProvider }) }
     await using producer = new Producer({ nsqd: fixture.broker, ...options })
     await producer.publish('orders', 'x')
