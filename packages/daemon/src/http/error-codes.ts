@@ -52,8 +52,6 @@ const NODE_CODES = {
   NOT_RELAYED: TEMPORARY,
   NOT_REPLICATED: TEMPORARY,
   NOT_SAVED: TEMPORARY,
-  // A client that has sent `if_standalone` from memory asks anew what the node is.
-  NOT_STANDALONE: TEMPORARY,
   PARTITIONS_UNCHANGED: TEMPORARY,
   PROFILE_RUNNING: TEMPORARY,
   // Among its causes are a rolling upgrade, and manual runs that are still waiting.

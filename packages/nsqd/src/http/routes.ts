@@ -8,7 +8,6 @@ import { adminRoutes } from './admin/admin-routes.ts'
 import { messageRoute } from './admin/message-route.ts'
 import { scheduleRoutes } from './admin/schedule-routes.ts'
 import { unregisterRoutes } from './admin/unregister-routes.ts'
-import { askByRoutes } from './cluster/route-peer.ts'
 import { configRoutes } from './config-routes.ts'
 import { debugRoutes } from './debug/debug-routes.ts'
 import type { HttpHost } from './host.ts'
@@ -30,7 +29,6 @@ import { checkGivenValues } from './spec/given-values.ts'
 import { inputOf, strict } from './spec/strict.ts'
 import { statusRoutes } from './status-routes.ts'
 import { strandedRoutes } from './stranded-routes.ts'
-import { checkStandalone } from './middleware/if-standalone.ts'
 import { oncePerRequestId } from './middleware/repeats.ts'
 import { withTombstones } from './middleware/tombstones.ts'
 import { growRoute } from './admin/grow-route.ts'
@@ -38,7 +36,7 @@ import { growRoute } from './admin/grow-route.ts'
 /** All HTTP routes of nsqd. */
 export function nsqdRoutes(nsqd: HttpHost): Route[] {
   const ignored = new IgnoredInput(nsqd.logger)
-  const calls = new JobCalls(nsqd, new Cluster(nsqd, askByRoutes(nsqd)))
+  const calls = new JobCalls(nsqd, new Cluster(nsqd))
   const routes = [
     ...statusRoutes(nsqd),
     metricsRoute(nsqd),
@@ -61,9 +59,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     promoteRoute(nsqd),
     rerunRoute(nsqd),
     ...configRoutes(nsqd),
-  ]
-    .map((route) => checkStandalone(route, nsqd))
-    .map((route) => strict(ignored.watch(checkGivenValues(route), inputOf(route))))
+  ].map((route) => strict(ignored.watch(checkGivenValues(route), inputOf(route))))
   // These refuse all input that they do not read.
   const ofJobs = [callsRoute(nsqd, calls), watchRoute(nsqd, calls)]
   return [...routes, ...ofJobs, ...consumerRoutes(nsqd.httpConsumers, nsqd)]

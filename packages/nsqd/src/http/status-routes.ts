@@ -45,7 +45,6 @@ export const FEATURES = [
   'keep_finished',
   'filter',
   'own_run_time',
-  'if_standalone',
   'preview_settings',
   'discard',
   'delete_queue',

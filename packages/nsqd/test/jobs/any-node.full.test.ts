@@ -327,25 +327,6 @@ test('a peek lists the deferred messages that are due next, as one node does', a
   )
 })
 
-test('a replicated node refuses a request with if_standalone, and changes nothing', async () => {
-  const cluster = await start()
-  const [node] = cluster.nodes
-  await publish(node!, 'topic=plain&id=a&defer=30m')
-  for (const line of [
-    'GET /message?publish_id=a',
-    'GET /channel/counts?channel=c',
-    'POST /message/cancel?publish_id=a',
-    'POST /message/promote?publish_id=a',
-    'POST /message/replace?publish_id=a',
-  ]) {
-    const body = line.includes('replace') ? { body: 'y' } : undefined
-    const reply = await send(node!, `${line}&topic=plain&if_standalone=true`, body)
-    assert.deepEqual([reply.status, reply['message']], [409, 'NOT_STANDALONE'], line)
-  }
-  const found = await clientOf(cluster, 'plain')('GET /message?publish_id=a')
-  assert.equal(found.channels[0]!.state, 'deferred')
-})
-
 test("only the leader of its id's partition is asked about a pending message", async (t) => {
   const cluster = await start()
   const [node] = cluster.nodes

@@ -136,7 +136,7 @@ export class RouteCalls {
   }
 
   /**
-   * Like {@link send}, for job calls. The node must have the feature `calls`.
+   * Like {@link send}, for job calls.
    *
    * @param isQuick whether they may use the direct connection.
    */

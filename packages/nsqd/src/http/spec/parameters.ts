@@ -159,11 +159,6 @@ export const requestId = {
   ),
 }
 export const forCluster = yesOrNo('Answer for every replicated node.')
-export const ifStandalone = {
-  if_standalone: flag(
-    'Refuse the request, and change nothing, if this nsqd runs with `--replicate-to`.',
-  ),
-}
 export const inCluster = {
   cluster: yesOrNo(
     'Act on every replicated node. For a partitioned topic this is implied, and a request to discard messages is refused if it has `cluster=false`.',

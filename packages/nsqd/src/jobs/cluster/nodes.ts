@@ -40,9 +40,6 @@ export interface FirstPartition {
   readonly isOnlyHome: boolean
 }
 
-/** Asks a node that lacks the feature `calls`. Never rejects. */
-export type AskByRoutes = (nodeId: string, call: NodeCall) => Promise<Replied | NoAnswer>
-
 export function loneNode(
   host: JobHost,
   address = '',
@@ -62,15 +59,13 @@ export function loneNode(
 
 export class Cluster {
   readonly #host: NodeHost
-  readonly #askByRoutes: AskByRoutes
   readonly #peers: PeerCalls
   /** By topic, the question to discovery that is in flight. */
   readonly #asking = new Map<string, Promise<readonly string[]>>()
 
   /** Also begins to answer the other nodes. */
-  constructor(host: NodeHost, askByRoutes: AskByRoutes) {
+  constructor(host: NodeHost) {
     this.#host = host
-    this.#askByRoutes = askByRoutes
     this.#peers = new PeerCalls(host)
   }
 
@@ -102,10 +97,9 @@ export class Cluster {
     const { replication, addresses } = this.#host
     const { coordinator } = replication!
     const self: Node = { address: addresses.http, ask: (call) => this.#peers.ask(undefined, call) }
-    const nodeOf = ({ id, address, features }: PeerStatus): Node => ({
+    const nodeOf = ({ id, address }: PeerStatus): Node => ({
       address,
-      ask: (call) =>
-        features.includes('calls') ? this.#peers.ask(id, call) : this.#askByRoutes(id, call),
+      ask: (call) => this.#peers.ask(id, call),
     })
     const leaderOf = (shard: number): Node | undefined => {
       const leader = coordinator!.peers.leaderOf(shard)?.node
@@ -142,5 +136,4 @@ export class Cluster {
 interface PeerStatus {
   readonly id: string
   readonly address: string
-  readonly features: readonly string[]
 }

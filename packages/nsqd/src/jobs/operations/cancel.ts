@@ -80,13 +80,13 @@ function withStops(answer: JobAnswer, stops: readonly Stopping[]): JobAnswer {
 }
 
 /** A message that no channel has yet, as in a topic without channels, is in neither list. */
-export function hasCancelled(result: Cancellation, channel: string | undefined): boolean {
+function hasCancelled(result: Cancellation, channel: string | undefined): boolean {
   if (channel !== undefined) return result.cancelled.includes(channel)
   return result.cancelled.length > 0 || result.late.length === 0
 }
 
 /** @param run the run that the cancelled job has waited for. */
-export function cancelled(result: Cancellation, run: JobView | undefined): JobAnswer {
+function cancelled(result: Cancellation, run: JobView | undefined): JobAnswer {
   return done(run === undefined ? 'cancelled' : 'running', {
     job: run,
     message_id: result.messageId,
@@ -96,10 +96,7 @@ export function cancelled(result: Cancellation, run: JobView | undefined): JobAn
 }
 
 /** The reply for a job that was not cancelled. Undefined if it could be now. */
-export function notCancelled(
-  found: JobAnswer,
-  result: Cancellation | undefined,
-): JobAnswer | undefined {
+function notCancelled(found: JobAnswer, result: Cancellation | undefined): JobAnswer | undefined {
   const state = found.job?.state
   if (state === 'waiting' || state === 'delayed') return undefined
   return {

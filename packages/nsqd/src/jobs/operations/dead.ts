@@ -50,7 +50,7 @@ export function retry(host: JobHost, topic: Topic, call: NodeEndedCall): Promise
   return confirmed(host.broker.clock, topic, settle(host, attempt))
 }
 
-export function channelFull(topic: string, channel: string): CallError {
+function channelFull(topic: string, channel: string): CallError {
   return new CallError(503, 'TOPIC_FULL', `channel ${topic}/${channel} is at its max_depth`)
 }
 

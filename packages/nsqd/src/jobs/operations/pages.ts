@@ -102,7 +102,7 @@ export async function listMessages(
   return slicer.run(state === 'dead' ? listPages(kept, KEPT, query) : listRecords(kept, query))
 }
 
-export function pagesAnswer(
+function pagesAnswer(
   logs: readonly LogMessages[],
   keepsRecords: boolean,
   call: PagesCall,

@@ -38,7 +38,7 @@ export function promote(host: JobHost, topic: Topic, call: PromoteCall): Promise
   )
 }
 
-export function promoted({ messageId, channels }: Promotion): JobAnswer {
+function promoted({ messageId, channels }: Promotion): JobAnswer {
   return done('promoted', { message_id: messageId, channels })
 }
 

@@ -106,7 +106,7 @@ function newMessageOf(host: JobHost, topic: Topic, call: AddCall | ReplaceCall):
   return { ...call, body, delayMs, ttl: call.ttl_ms?.toString(), isFamily }
 }
 
-export function replacedAnswer({ result, id }: Replaced): JobAnswer {
+function replacedAnswer({ result, id }: Replaced): JobAnswer {
   if (result === 'changed') return { outcome: 'unchanged', scope: 'cluster', result }
   return done(result === 'added' ? result : 'replaced', { message_id: id })
 }

@@ -224,7 +224,6 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'keep_finished',
       'filter',
       'own_run_time',
-      'if_standalone',
       'preview_settings',
       'discard',
       'delete_queue',

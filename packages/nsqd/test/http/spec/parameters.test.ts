@@ -75,7 +75,6 @@ const VALUES: Record<string, string> = {
   partitions: '1',
   events: 'false',
   if_id: '0'.repeat(16),
-  if_standalone: 'true',
   result_json: '1',
   result_error: 'why',
   progress_json: '1',

@@ -25,7 +25,7 @@ async function clientOf(
   const send = (line: string, body?: string): Promise<string> =>
     request(...(line.split(' ') as [string, string]), body)
   await send(DECLARE, JSON.stringify({ settings: { keep_results: true } }))
-  return new Client({ topic: 'q', isCurrent: true, pause: () => Promise.resolve(), send })
+  return new Client({ topic: 'q', pause: () => Promise.resolve(), send })
 }
 
 test('a family is added once, and its children are read in pages', async (t) => {

@@ -1,7 +1,7 @@
 // Any of three replicated nodes answers a job call as one node does.
 
 import assert from 'node:assert/strict'
-import { test, type TestContext } from 'node:test'
+import { test } from 'node:test'
 
 import type { JobReply } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
@@ -27,7 +27,6 @@ async function start(partitions: number) {
   let receiver = nodes[0]!
   const setup: Setup = {
     topic: 'q',
-    isCurrent: true,
     pause: () => timeline.pass(100),
     async send(line, body) {
       // Without partitions, only the node that has a job delivers it and knows its lease.
@@ -48,36 +47,12 @@ async function start(partitions: number) {
   return { cluster, nodes, setup, callAll }
 }
 
-function older<T extends { readonly features: readonly string[] }>(status: T): T {
-  return { ...status, features: status.features.filter((name) => name !== 'calls') }
-}
-
-/** Makes a node take its peers for ones that answer only the routes for messages. */
-function hideFeature(t: TestContext, { coordinator }: SimulatedNode): void {
-  const { peers, routes } = coordinator
-  const prototype = Object.getPrototypeOf(peers) as typeof peers
-  Object.defineProperty(peers, 'others', {
-    get: () => Reflect.get(prototype, 'others', peers).map(older),
-  })
-  t.mock.method(peers, 'leaderOf', (shard: number) => {
-    const leader = prototype.leaderOf.call(peers, shard)
-    return leader && { ...leader, node: older(leader.node) }
-  })
-  t.mock.method(routes, 'sendJobs', () => assert.fail('an older node was sent job calls'))
-}
-
 const callsFor = (op: string): object[] =>
   IDS.map((id) => ({ op, topic: 'q', channel: 'c', id, ...(op !== 'find' && { token: id }) }))
 
 for (const partitions of [6, 0]) {
   test(`each outcome of each call, with ${partitions} partitions`, async () => {
     await checkOutcomes((await start(partitions)).setup)
-  })
-
-  test(`each outcome of each call, with ${partitions} partitions and peers that lack the feature`, async (t) => {
-    const { nodes, setup } = await start(partitions)
-    for (const node of nodes) hideFeature(t, node)
-    await checkOutcomes({ ...setup, isCurrent: false })
   })
 }
 

@@ -19,7 +19,7 @@ async function start(t: TestContext): Promise<Setup & { address: string; broker:
   }
   const declaration = JSON.stringify({ settings: SETTINGS })
   await send('PUT /channel/declare?topic=q&channel=c&queue=true', declaration)
-  return { topic: 'q', address, broker, send, pause: () => setTimeout(10), isCurrent: true }
+  return { topic: 'q', address, broker, send, pause: () => setTimeout(10) }
 }
 
 test('one node gives each outcome of each call', async (t) => {

@@ -10,8 +10,6 @@ export interface Setup {
   send(line: string, body?: string): Promise<string>
   /** Lets the nodes work for a moment. */
   pause(): Promise<void>
-  /** False if some nodes lack the feature `calls`, and so know neither tokens nor a replaced run. */
-  readonly isCurrent: boolean
 }
 
 export const SETTINGS = { max_attempts: 5, keep_finished: '1h' }
@@ -85,20 +83,20 @@ export async function checkOutcomes(setup: Setup): Promise<void> {
   await client.add('running')
   await client.receive()
   await client.add('delayed', { delay_ms: 3_000_000, key: 'k', headers_json: HEADERS })
-  await checkChanges(client, setup)
+  await checkChanges(client)
   await client.add('waiting')
   await checkUnchanged(client)
   await checkViews(client)
   await checkLists(client)
   await checkRefusals(client)
-  if (setup.isCurrent) await checkReplacedRun(client)
+  await checkReplacedRun(client)
 }
 
 /** Leaves no job pending or dead. */
-async function checkChanges(client: Client, { isCurrent }: Setup): Promise<void> {
+async function checkChanges(client: Client): Promise<void> {
   const twice = async (op: string, id: string, result: string): Promise<void> => {
     await client.expect(op, { id, token: `${op}-1` }, `done ${result}`)
-    if (isCurrent) await client.expect(op, { id, token: `${op}-1` }, `done ${result}`)
+    await client.expect(op, { id, token: `${op}-1` }, `done ${result}`)
   }
   await client.add('a', { delay_ms: 3_000_000 })
   await client.expect('cancel', { id: 'a', dry_run: true }, 'done cancelled')
@@ -112,7 +110,7 @@ async function checkChanges(client: Client, { isCurrent }: Setup): Promise<void>
   await twice('retry', 'a', 'retried')
   await client.expect('find', { id: 'a' }, 'unchanged waiting')
   // The first cancellation's token must not remove the job that has its id now.
-  if (isCurrent) await client.expect('cancel', { id: 'a', token: 'cancel-1' }, 'done cancelled')
+  await client.expect('cancel', { id: 'a', token: 'cancel-1' }, 'done cancelled')
   await client.endWaiting('a', 'finish')
   await twice('rerun', 'a', 'added')
   await client.endWaiting('a', 'reject')
