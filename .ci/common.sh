@@ -99,7 +99,7 @@ install_applications() {
   local tools="${TSQ_INTEROP_CACHE:-$PWD/interop/.cache}/applications"
   export PATH="$PATH:$tools/bin"
   command -v gitea >/dev/null || micromamba create -y -q -p "$tools" -c conda-forge gitea=1.25.5
-  command -v miniflux >/dev/null || install_go_program miniflux.app/v2@v2.3.5 "$tools/bin/miniflux"
+  command -v miniflux >/dev/null || install_go_program miniflux.app/v2@v2.3.6 "$tools/bin/miniflux"
   command -v pocketbase >/dev/null ||
     install_go_program github.com/pocketbase/pocketbase/examples/base@v0.40.4 "$tools/bin/pocketbase"
 }

@@ -88,7 +88,7 @@ export async function buildGoFile(file: string): Promise<string> {
   return output
 }
 
-/** Builds nats-server 2.15.3 and gives its path. */
+/** Builds nats-server 2.15.4 and gives its path. */
 export function buildNatsServer(): Promise<string> {
   return buildGo('nats-server', 'github.com/nats-io/nats-server/v2', 'nats-server')
 }

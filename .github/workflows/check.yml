@@ -21,17 +21,17 @@ jobs:
       matrix:
         node: [26]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: ${{ matrix.node }}
           cache: npm
       # Other people's clients are built and run against ours.
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version-file: clients/go/go.mod
           cache-dependency-path: interop/go/go.sum
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       # The README's commands are tested in a user namespace, which Ubuntu restricts by default.

@@ -31,7 +31,7 @@ x-nsqd-environment: &nsqd-environment
   TSQ_NSQD_ADOPT_STOPPED_AFTER: 30s
 
 x-nats: &nats
-  image: docker.io/library/nats:2.15.3-alpine
+  image: docker.io/library/nats:2.15.4-alpine
   # Three servers and the leader's and standby's logs share the host's disk, so each server may grow by a fifth of its free space.
   # GOMAXPROCS is how many streams a server hands over at a time if its disk becomes slow.
   command:
@@ -114,7 +114,7 @@ services:
   # Port 4450 is for producers, and 4550 for the consumers of partitioned topics. HTTP is on 4451 and 4551.
   # Start it with --profile balancer.
   haproxy:
-    image: docker.io/library/haproxy:3.2-alpine
+    image: docker.io/library/haproxy:3.4-alpine
     profiles: [balancer]
     depends_on: [nsqd-1, nsqd-2, nsqd-3]
     restart: unless-stopped
@@ -128,7 +128,7 @@ services:
 
   # Evaluates the alert rules. Start it with --profile monitoring.
   prometheus:
-    image: docker.io/prom/prometheus:v3.5.0
+    image: docker.io/prom/prometheus:v3.17.0
     profiles: [monitoring]
     # Compose recreates a container for a new label, but not always for new targets in its config.
     labels: { tsq.targets: nsqd-1 nsqd-2 nsqd-3 }

@@ -37,7 +37,7 @@ services:
 
   # Evaluates the alert rules. Start it with --profile monitoring.
   prometheus:
-    image: docker.io/prom/prometheus:v3.5.0
+    image: docker.io/prom/prometheus:v3.17.0
     profiles: [monitoring]
     # Compose recreates a container for a new label, but not always for new targets in its config.
     labels: { tsq.targets: nsqd-1 }

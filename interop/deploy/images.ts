@@ -131,7 +131,7 @@ export async function natsImage(): Promise<Image> {
     printf '%s\\n' '#!/bin/sh' 'case $1 in -* | "") exec nats-server "$@" ;; esac' 'exec "$@"' |
       install /dev/stdin usr/local/bin/docker-entrypoint.sh`
   const settings = ['ENTRYPOINT ["docker-entrypoint.sh"]', 'CMD ["nats-server"]']
-  return standIn('docker.io/library/nats:2.15.3-alpine', settings, recipe, await buildNatsServer())
+  return standIn('docker.io/library/nats:2.15.4-alpine', settings, recipe, await buildNatsServer())
 }
 
 /** Debian's Prometheus, which is older than the name says. */
@@ -148,7 +148,7 @@ export async function prometheusImage(): Promise<Image> {
     'ENTRYPOINT ["/bin/prometheus"]',
     'CMD ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]',
   ]
-  return standIn('docker.io/prom/prometheus:v3.5.0', settings, recipe, await debian())
+  return standIn('docker.io/prom/prometheus:v3.17.0', settings, recipe, await debian())
 }
 
 /**

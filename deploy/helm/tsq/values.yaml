@@ -73,7 +73,7 @@ replication:
   assumeSynced: false
 
 nats:
-  image: docker.io/library/nats:2.15.3-alpine
+  image: docker.io/library/nats:2.15.4-alpine
   storage: 20Gi
   storageClass: ''
   # JetStream's limit. Keep it below the size of the volume.

@@ -1,4 +1,4 @@
-// Tested with Miniflux 2.3.5. It needs PostgreSQL.
+// Tested with Miniflux 2.3.6. It needs PostgreSQL.
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'

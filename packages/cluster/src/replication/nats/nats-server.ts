@@ -9,7 +9,7 @@ const MAX_PORT = 65_535
 const GREETING_MS = 2_000
 const MAX_GREETING_BYTES = 64 * 1024
 
-/** The version that replication was tested with. Older ones can lose acknowledged writes. */
+/** The oldest version that replication was tested with. Older ones can lose acknowledged writes. */
 const OLDEST = [2, 15, 3]
 export const OLDEST_NATS_SERVER = OLDEST.join('.')
 /** A smaller payload limit would leave too little room for records. */
