@@ -35,13 +35,6 @@ export const CHANGE_MUTANTS: readonly Mutant[] = [
     caughtBy: CHANGES,
   },
   {
-    name: 'changes: trusts a record that the next leader may not read',
-    file: 'broker/dist/src/topic/promoting.js',
-    text: 'peersReadPromotions || !owner.isReplicated',
-    replacement: 'true',
-    caughtBy: CHANGES,
-  },
-  {
     name: 'changes: trusts a record that emptying a paused topic can drop',
     file: 'broker/dist/src/topic/part/recording.js',
     text: 'record < part.releasedSequence && ',

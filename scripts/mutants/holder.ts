@@ -129,7 +129,7 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
   mutant(
     'finishes a job whose signal has aborted',
     'subscription',
-    "this.#sendReq(message, 1, false, 'interrupted')",
+    "this.#sendReq(message, 0, false, 'interrupted')",
     'lease.respond(undefined)',
     RUN_LIMIT,
   ),

@@ -53,12 +53,6 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
     '[true, false]',
     '[true]',
   ),
-  joined(
-    'migrates while a node would not probe the former routing',
-    `${CLUSTER}/catalog/changes.js`,
-    'mayMigrate && ',
-    '',
-  ),
   refused(
     'joins a cluster with a node that is too old',
     `${CLUSTER}/peers/minimum.js`,

@@ -78,7 +78,7 @@ export function encodeMessage(message: Message): Uint8Array {
 
 /**
  * Says that the node with this HTTP address leaves without messages. It is a `changes` message of
- * version 0, which no list has, because nodes up to 0.7.0 ignore that and warn of an unknown kind.
+ * version 0, which no list has.
  */
 export function encodeDrained(httpAddress: string): Uint8Array {
   return encodeMessage({ kind: 'changes', node: httpAddress, version: 0, changes: [] })

@@ -12,7 +12,7 @@ export interface NodeMeta {
   readonly version: string
   readonly topologyZone: string
   readonly topologyRegion: string
-  /** Identifies an nsqd's data path across restarts. Missing for nsqlookupd and older versions. */
+  /** Identifies an nsqd's data path across restarts. Missing for nsqlookupd. */
   readonly identity?: string | undefined
 }
 

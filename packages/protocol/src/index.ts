@@ -245,7 +245,6 @@ export {
   type ChildCounts,
   type ChildJob,
   ALLOW_FAILED_CHILDREN_HEADER,
-  CHILDREN_FEATURE,
   CHILDREN_HEADER,
   type Family,
   FAMILY_HEADER,
@@ -269,7 +268,7 @@ export {
   type WatchRequest,
   type WatchResponse,
 } from './job-watches.ts'
-export { isScheduleCall, MAX_SCHEDULE_ID_BYTES, QUEUE_SCHEDULES_FEATURE } from './schedule-calls.ts'
+export { isScheduleCall, MAX_SCHEDULE_ID_BYTES } from './schedule-calls.ts'
 export type {
   FindScheduleCall,
   ListSchedulesCall,

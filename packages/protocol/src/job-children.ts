@@ -11,8 +11,6 @@ import {
   MAX_HEADERS_BYTES,
 } from './headers.ts'
 
-/** The feature in `/info` of an nsqd that stores jobs with children. */
-export const CHILDREN_FEATURE = 'children'
 export const MAX_CHILDREN = 10_000
 /** The state of a child that has ended, but whose result nsqd lacks. Only the call `children` shows it. */
 export const LOST_CHILD = 'lost'

@@ -1,8 +1,6 @@
 // The calls about the schedules that a queue stores, as the JSON of `POST /calls`.
 // See docs/reference/job-calls.md#schedules. All times are in Unix milliseconds.
 
-/** The feature of an nsqd that answers these calls. */
-export const QUEUE_SCHEDULES_FEATURE = 'queue_schedules'
 /** This leaves room for the due time in the id of a job. */
 export const MAX_SCHEDULE_ID_BYTES = 200
 

@@ -10,20 +10,11 @@ import type { TopicPart } from './part.ts'
 import { isSufficient, recordChange } from './part/recording.ts'
 import type { Topic } from './topic.ts'
 
-export interface PromoteOptions {
-  /** Lets `repeatOf` recognize a repetition of this call. */
-  readonly token?: string | undefined
-  /**
-   * Whether every node that may continue a replicated log repeats the promotions in it. Otherwise
-   * such a log confirms a promotion only once the checkpoints have it.
-   */
-  readonly peersReadPromotions?: boolean | undefined
-}
-
 /**
  * Ends the delay of a message in one channel, or in all. The channels change before the call
  * returns. Resolves, once that is durable, to the channels in which the message was deferred.
  *
+ * @param token lets `repeatOf` recognize a repetition of this call.
  * @returns `withheld` if no channel has the message yet, because the topic is paused or has none;
  * undefined if there is no such message.
  * @throws {NotDurable}
@@ -32,14 +23,14 @@ export async function promoteMessage(
   topic: Topic,
   id: string,
   only?: ChannelName,
-  options: PromoteOptions = {},
+  token?: string,
 ): Promise<readonly ChannelName[] | 'withheld' | undefined> {
   for (const owner of topic.parts) {
     const sequence = checkedSequenceOf(owner, id)
     if (sequence === undefined) continue
     if (sequence < owner.log.firstSequence || !owner.log.exists(sequence)) return undefined
     if (sequence >= owner.releasedSequence) return 'withheld'
-    owner.durability.check(options.token !== undefined)
+    owner.durability.check(token !== undefined)
     const channels: ChannelLog[] = []
     const delays: Promotion[] = []
     for (const channel of owner.channels.values()) {
@@ -49,7 +40,7 @@ export async function promoteMessage(
       channels.push(channel)
       delays.push({ channel: name, ...delay })
     }
-    await confirm(owner, sequence, channels, delays, options)
+    await confirm(owner, sequence, channels, delays, token)
     return channels.map(({ name }) => name)
   }
   return undefined
@@ -61,7 +52,7 @@ async function confirm(
   sequence: number,
   channels: readonly ChannelLog[],
   delays: readonly Promotion[],
-  { token, peersReadPromotions = false }: PromoteOptions,
+  token: string | undefined,
 ): Promise<void> {
   const change = { kind: 'promoted', delays } as const
   const record =
@@ -70,8 +61,7 @@ async function confirm(
   // The last checkpoint may be older than the delay of a retry, and would then show no delay that
   // the record could end. A message's own delay is in the log.
   const areOwnDelays = delays.every(({ dueMs }) => dueMs === OWN_DELAY)
-  const isReadEverywhere = peersReadPromotions || !owner.isReplicated
-  if (!areOwnDelays || !isReadEverywhere || owner.isWithholding) {
+  if (!areOwnDelays || owner.isWithholding) {
     await Promise.all([isSufficient(owner, record), confirmChannels(owner, channels)])
     return
   }

@@ -54,7 +54,7 @@ export async function promoteCall(
   const repeat = repeatOf(topic, token)
   if (repeat !== undefined) return repeat.then(() => true)
   const [found = ''] = resolvePublishId(topic, id)
-  const outcome = await promoteMessage(topic, found, C, { token })
+  const outcome = await promoteMessage(topic, found, C, token)
   return typeof outcome === 'object' && outcome.length > 0
 }
 

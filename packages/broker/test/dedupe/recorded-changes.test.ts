@@ -116,18 +116,15 @@ describe('a promotion', () => {
     assert.deepEqual(due(broker.afterKill()), ['a'])
   })
 
-  test('in a replicated log waits for a checkpoint, unless every peer reads its record', async () => {
-    for (const peersReadPromotions of [false, true]) {
-      const options = { topics: [{ match: 't', ...TRACKED }] }
-      const broker = new MemoryBroker(options, undefined, undefined, replicator)
-      const { saves } = broker.c.own
-      add(broker, 'a', 'a', HOUR_MS)
-      broker.pass(2_000)
-      const { count } = saves
-      const id = broker.t.intake.idOf(1)
-      await complete(broker, promoteMessage(broker.t, id, C, { peersReadPromotions }))
-      assert.equal(saves.count > count, !peersReadPromotions)
-    }
+  test('in a replicated log waits for no checkpoint', async () => {
+    const options = { topics: [{ match: 't', ...TRACKED }] }
+    const broker = new MemoryBroker(options, undefined, undefined, replicator)
+    const { saves } = broker.c.own
+    add(broker, 'a', 'a', HOUR_MS)
+    broker.pass(2_000)
+    const { count } = saves
+    assert.deepEqual(await complete(broker, promoteMessage(broker.t, broker.t.intake.idOf(1))), [C])
+    assert.equal(saves.count, count)
   })
 })
 

@@ -192,7 +192,7 @@ class Player {
   async #promote(only: ChannelName | undefined): Promise<unknown> {
     if (this.#stored.size === 0) return undefined
     const [body, id] = this.#random.pick([...this.#stored].slice(-6))
-    const result = await promoteMessage(this.broker.t, id, only, { token: `${++this.#count}` })
+    const result = await promoteMessage(this.broker.t, id, only, `${++this.#count}`)
     return [body, typeof result === 'object' ? result.toSorted() : result]
   }
 

@@ -61,7 +61,7 @@ export interface ServerInfo {
   readonly leases?: {
     readonly graceMs: number
     readonly isShared: boolean
-    /** The ceiling of a message's own limit on run time; 0 if nsqd does not read that. */
+    /** The ceiling of a message's own limit on run time. */
     readonly maxOwnRunMs: number
   }
 }

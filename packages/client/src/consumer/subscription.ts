@@ -412,7 +412,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     // Give a lease back explicitly, because nsqd may still count it as valid although the holder
     // has given up. The lease's token makes a late REQ harmless.
     const lease = message.heldLease
-    if (lease?.wasStarted === true) this.#sendReq(message, 1, false, 'interrupted')
+    if (lease?.wasStarted === true) this.#sendReq(message, 0, false, 'interrupted')
     else if (lease !== undefined) this.#sendReq(message, 0, false, 'unread')
     this.#settle(message)
   }
@@ -511,9 +511,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     const limitMs = Math.min(ownMs, this.#connection.server!.leases!.maxOwnRunMs)
     if (limitMs > 0) lease.ownRunMs = limitMs
     else
-      this.#events.onWarning(
-        `a job's own max_run_time has no effect: it must be ${RUN_TIME_RULE}, and every nsqd must support it`,
-      )
+      this.#events.onWarning(`a job's own max_run_time has no effect: it must be ${RUN_TIME_RULE}`)
   }
 
   #onSuspect(lease: Lease): void {

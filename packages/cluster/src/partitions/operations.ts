@@ -1,5 +1,5 @@
 import { isKeptTopic, TopicFull } from '@tsq/broker'
-import { isBeyondOnePointer, isRecordTopic, type TopicName } from '@tsq/protocol'
+import { isRecordTopic, type TopicName } from '@tsq/protocol'
 
 import * as json from '../json-codec.ts'
 import {
@@ -33,12 +33,6 @@ import { NO_LOG, SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
 import { takesRequests } from './peers/peers.ts'
 import { Resizer } from './resizer.ts'
 import { withStreams } from './shard-streams.ts'
-
-/** The settings that a node of the previous release lacks, and the feature that announces each. */
-const NEW_SETTINGS = [
-  ['durability', 'durability'],
-  ['keep_results', 'results'],
-] as const
 
 /** For a topic without partitions. Long enough for a NATS election, and shorter than the commands' request timeout. */
 const WRITE_MS = 8_000
@@ -104,7 +98,6 @@ export class Operations {
     const { requestId = this.#newRequestId(), maxPauseMs = PAUSE_MS.default } = options
     const { catalog, clock, quorumTimeoutMs, signal } = this.#context
     const values = change.kind === 'set' ? change.values : {}
-    this.#checkSupported(values)
     let before = catalog.get(name)?.layout
     let prepared: Prepared | undefined
     if (before === undefined && values['partitions']) {
@@ -199,7 +192,6 @@ export class Operations {
    */
   checkSettings(name: TopicName, values: Partitioning['values']): void {
     const { catalog, topics } = this.#context
-    this.#checkSupported(values)
     if (!values['partitions'] || catalog.get(name)?.layout !== undefined) return
     const { settings, channels } = topics.describe(name)
     checkChannelOrders({ ...settings, ...values }, channels)
@@ -239,21 +231,6 @@ export class Operations {
     const entry = catalog.get(name)!
     const exists = change.kind === 'create' && channelIn(entry, change.channel!) !== undefined
     if (!exists && !hasApplied(entry, requestId)) throw new TopicFull(refusal.toString())
-  }
-
-  /** A node that lacks a setting applies no further settings of its topic. @throws {ChangeRefused} */
-  #checkSupported(values: Partitioning['values']): void {
-    // Such a node would take several fields for one pointer, and route their messages elsewhere.
-    const newForms = ['dedupe_by', 'order_by', 'fair_by']
-      .filter((setting) => isBeyondOnePointer(String(values[setting])))
-      .map((setting) => [setting, 'message_fields'] as const)
-    for (const [setting, feature] of [...NEW_SETTINGS, ...newForms]) {
-      const nodes = values[setting] ? this.#context.peers.lacking(feature) : []
-      if (nodes.length > 0)
-        throw new ChangeRefused(
-          `${setting}: upgrade every nsqd first; too old: ${nodes.join(', ')}`,
-        )
-    }
   }
 
   #newRequestId(): string {

@@ -152,7 +152,7 @@ export class Resizer {
   async joinNumbers(name: TopicName): Promise<boolean> {
     const { catalog, clock } = this.#context
     const before = catalog.get(name)!.layout!
-    if (!this.#mayMigrate || before.resize !== undefined || before.isRestoring) return false
+    if (before.resize !== undefined || before.isRestoring) return false
     const count = before.partitions.length
     const plan = await Promise.all(
       before.partitions.map(({ shard }) => this.#askToSettle(shard, name, before)),
@@ -171,10 +171,6 @@ export class Resizer {
     const obstacle = await this.#finish(name, paused, plan)
     if (catalog.get(name)!.layout?.joinsNumbers === true) return true
     throw new ResizeFailed(obstacle ?? 'the change was given up')
-  }
-
-  get #mayMigrate(): boolean {
-    return this.#context.peers.lacking('migrates_number_keys').length === 0
   }
 
   /** Returns whether the topic has this count now. It needs no other node, since one that is missing may be why the change is stuck. */
@@ -218,7 +214,7 @@ export class Resizer {
     await this.#edit(name, (entry, layout) => {
       if (layout.generation !== paused.generation) return false
       beginChange(entry, clock.wallMs())
-      if (obstacle === undefined) finishResize(entry, layout, plan, this.#mayMigrate)
+      if (obstacle === undefined) finishResize(entry, layout, plan)
       else setResize(entry, layout, undefined)
       return true
     })

@@ -168,10 +168,10 @@ test('a restore is refused while a node runs that is too old', async () => {
   const { link } = target.listening[0]!
   const announce = link.publish.bind(link)
   link.publish = (subject, body) =>
-    announce(subject, Buffer.from(Buffer.from(body).toString().replace(',"locate"', '')))
+    announce(subject, Buffer.from(Buffer.from(body).toString().replace(',"message_fields"', '')))
   await assert.rejects(
     restore(target, file),
-    /older than 0\.8\.0 runs at node1.*Nothing was changed/,
+    /older than 0\.9\.0 runs at node1.*Nothing was changed/,
   )
 })
 

@@ -3,21 +3,28 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import type { TopicName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
 import { SimulatedCluster } from './simulation/cluster.ts'
 import type { SimulatedNode } from './simulation/node.ts'
 
 const refusalOf = ({ name }: SimulatedNode): RegExp =>
-  new RegExp(`older than 0\\.8\\.0 runs at ${name}, .* Upgrade every node to 0\\.8\\.0 first`)
+  new RegExp(`older than 0\\.9\\.0 runs at ${name}, .* Upgrade every node to 0\\.9\\.0 first`)
 
-/** Adds a node whose announcements lack these features, as those of another release would. */
-async function addWithout(cluster: SimulatedCluster, features: RegExp): Promise<SimulatedNode> {
-  const node = cluster.add(undefined, undefined, { omitsPeerProtocol: true })
+/** The features that a release does not announce. */
+const LATER_FEATURES = {
+  '0.8.0': /(?<="locate").*?(?=\])/,
+  '0.9.0': /(?<="message_fields").*?(?=\])/,
+}
+
+async function addNodeOf(
+  cluster: SimulatedCluster,
+  release: keyof typeof LATER_FEATURES,
+): Promise<SimulatedNode> {
+  const node = cluster.add(undefined, undefined, { omitsPeerProtocol: release === '0.8.0' })
   const publish = node.link.publish.bind(node.link)
   node.link.publish = (subject, body) => {
-    const text = Buffer.from(body).toString().replace(features, '')
+    const text = Buffer.from(body).toString().replace(LATER_FEATURES[release], '')
     publish(subject, subject === 'status' ? Buffer.from(text) : body)
   }
   assert.ok(await cluster.timeline.until(() => node.isListening, 10_000))
@@ -26,7 +33,7 @@ async function addWithout(cluster: SimulatedCluster, features: RegExp): Promise<
 
 test('a node refuses to join beside one that is too old, names it, and writes nothing', async () => {
   const cluster = new SimulatedCluster(SEED)
-  const old = await addWithout(cluster, /,"locate".*?(?=\])/)
+  const old = await addNodeOf(cluster, '0.8.0')
   const added = cluster.add()
   await cluster.timeline.pass(5_000)
   assert.equal(added.isListening, false)
@@ -36,45 +43,19 @@ test('a node refuses to join beside one that is too old, names it, and writes no
 
 test('a node joins beside one of the minimum release', async () => {
   const cluster = new SimulatedCluster(SEED)
-  const previous = await addWithout(cluster, /(?<="locate").*?(?=\])/)
+  const previous = await addNodeOf(cluster, '0.9.0')
   const added = cluster.add()
   await cluster.timeline.pass(5_000)
   assert.deepEqual(cluster.history.violations, [])
-  assert.deepEqual(added.coordinator.peers.lacking('migrates_number_keys'), [previous.name])
-})
-
-for (const keepsResults of [false, true]) {
-  test(`a late node without results gets ${keepsResults ? 'no shard once a queue keeps them' : 'shards while no queue keeps them'}`, async () => {
-    const cluster = new SimulatedCluster(SEED)
-    const upgraded = cluster.add()
-    await cluster.timeline.until(() => upgraded.isListening, 10_000)
-    await cluster.timeline.pass(5_000)
-    await cluster.change({
-      kind: 'set',
-      values: { partitions: 6, keep_results: keepsResults ? 'yes' : 'no' },
-    })
-    const late = await addWithout(cluster, /,"results"/)
-    await cluster.timeline.pass(150_000)
-    assert.equal(late.coordinator.peers.self.shards.length > 0, !keepsResults)
-  })
-}
-
-test('a header or several fields are refused as an id or a key while a node would misread them', async () => {
-  const cluster = new SimulatedCluster(SEED)
-  const previous = await addWithout(cluster, /,"message_fields"/)
-  const added = cluster.add()
-  await cluster.timeline.pass(5_000)
-  const check = (values: Record<string, string>) => () =>
-    added.coordinator.operations.checkSettings('t' as TopicName, values)
-  const refusal = new RegExp(`upgrade every nsqd first; too old: ${previous.name}`)
-  assert.throws(check({ dedupe_by: 'json:/source,json:/id' }), refusal)
-  assert.throws(check({ order_by: 'header:tenant' }), refusal)
-  assert.doesNotThrow(check({ dedupe_by: 'json:/id' }))
+  assert.deepEqual(
+    added.coordinator.peers.others.map(({ address }) => address),
+    [previous.name],
+  )
 })
 
 test('a node starts after one that was too old has been killed', async () => {
   const cluster = new SimulatedCluster(SEED)
-  const old = await addWithout(cluster, /,"locate".*?(?=\])/)
+  const old = await addNodeOf(cluster, '0.8.0')
   old.kill()
   const again = cluster.restart(old)
   assert.ok(await cluster.timeline.until(() => again.isListening, 10_000))
@@ -84,12 +65,12 @@ test('a node starts after one that was too old has been killed', async () => {
 test('a running node logs one that is too old once, and does not take it for a peer', async () => {
   const cluster = await SimulatedCluster.start(SEED, 1, 0, false)
   const [running] = cluster.listening as [SimulatedNode]
-  const old = await addWithout(cluster, /,"features":\[.*?\]/)
+  const old = await addNodeOf(cluster, '0.8.0')
   await cluster.timeline.pass(20_000)
   const { peers } = running.coordinator
   assert.equal(running.notes.filter((text) => refusalOf(old).test(text)).length, 1)
-  assert.deepEqual([peers.others, peers.lacking('locate')], [[], [old.name]])
+  assert.deepEqual([peers.others, peers.lacking('results')], [[], [old.name]])
   old.kill()
   await cluster.timeline.pass(20_000)
-  assert.deepEqual(peers.lacking('locate'), [])
+  assert.deepEqual(peers.lacking('results'), [])
 })

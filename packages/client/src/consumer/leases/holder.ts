@@ -569,9 +569,7 @@ export class Holder implements LeaseOwner {
       lease.message.checkSignal()
       lease.message.sendLateRequeue()
       if (!lease.isUnanswered) continue
-      // Use a delay of 1 ms. An nsqd that does not know the flag `interrupted` would replace a
-      // delay of 0 with the channel's backoff.
-      lease.handBack = encodeReq(lease.key, 1, false, 'interrupted')
+      lease.handBack = encodeReq(lease.key, 0, false, 'interrupted')
       if (lease.message.watcher === undefined) this.#handBack(lease)
     }
   }

@@ -332,22 +332,13 @@ export function setResize(entry: TopicEntry, layout: Layout, resize: Resize | un
   entry.layout = { ...layout, generation: entry.version, resize }
 }
 
-/**
- * Resumes publishes with the new count. No key may be pending.
- *
- * @param mayMigrate whether every node probes by `Layout.hadSplitNumbers`.
- */
-export function finishResize(
-  entry: TopicEntry,
-  layout: Layout,
-  placement: Placement,
-  mayMigrate: boolean,
-): void {
+/** Resumes publishes with the new count. No key may be pending. */
+export function finishResize(entry: TopicEntry, layout: Layout, placement: Placement): void {
   const { version } = entry
   assert(layout.resize !== undefined, `publishes to ${entry.name} are not paused`)
   const { count } = layout.resize
   const all = atLeast(entry, count, placement)
-  const migrates = mayMigrate && splitsNumbers(entry)
+  const migrates = splitsNumbers(entry)
   if (count !== layout.partitions.length) entry.settings['partitions'] = { value: count, version }
   entry.layout = {
     generation: version,

@@ -229,14 +229,6 @@ export function settingsOf(scope: Scope): Record<string, RawValue> {
   )
 }
 
-/** Whether the topic is partitioned, and it or one of its channels has `keep_results`. */
-export function keepsResults(entry: TopicEntry): boolean {
-  if (entry.layout === undefined) return false
-  return [entry, ...entry.channels].some(
-    ({ settings }) => settings['keep_results']?.value === 'yes',
-  )
-}
-
 /** The names of the settings that are {@link Setting.isImplied}. */
 export function impliedIn(scope: Scope | undefined): string[] {
   return Object.entries(scope?.settings ?? {}).flatMap(([name, one]) => (one.isImplied ? name : []))

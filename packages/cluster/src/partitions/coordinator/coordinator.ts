@@ -8,7 +8,7 @@ import { COPIES_FOLDER } from '../../replication/term/kept-copy.ts'
 import { RouteCalls } from '../calls/route-calls.ts'
 import { Catalog } from '../catalog/catalog.ts'
 import { migratingTopics } from '../catalog/migrating.ts'
-import { keepsResults, usedShards } from '../catalog/entry.ts'
+import { usedShards } from '../catalog/entry.ts'
 import { LocalTopics } from '../catalog/local-topics.ts'
 import { RestoredNode } from '../catalog/restored-node.ts'
 import { Departure } from '../departure.ts'
@@ -73,9 +73,6 @@ export class Coordinator {
     catalog.onLoss = (loss) => streams.metrics.addLoss(loss)
     const peers = new Peers(transport.bus, clock, () => this.#announcer.status())
     peers.onRefused = ({ address }) => streams.logger.error(tooOldText([address]))
-    // A node that was switched off during the upgrade did not keep the others from accepting results.
-    peers.isUnfit = ({ features }) =>
-      !features.includes('results') && catalog.entries.some(keepsResults)
     const trust = new NodeTrust(clock, peers)
     const { signal } = this.#stopping
     const direct = network && new DirectLinks({ network, clock, logger: streams.logger }, peers)

@@ -67,10 +67,6 @@ export class Routing implements RouterHost {
     return this.#context.broker.find(topic)?.intake.tracked !== undefined
   }
 
-  lackingChildren(): readonly string[] {
-    return this.#components.peers.lacking('children')
-  }
-
   forwarderOf(shard: number): Forwarder {
     return this.#forwarderIn(this.#forwarders, shard)
   }

@@ -2,7 +2,6 @@
 
 import {
   type AckWaiter,
-  isFamily,
   forEachNumbered,
   type NumberedBatch,
   type Publisher,
@@ -51,8 +50,6 @@ export interface Routes {
    */
   forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder | undefined
   anyForwarder(): Forwarder
-  /** @throws {PublishFailure} while a leader could take a job with children for an ordinary message. */
-  checkFamily(): void
   /**
    * The probers of the partitions that may know the message's id from before the partition count
    * changed. The array is valid until the next call.
@@ -173,7 +170,6 @@ export class RoutedPublisher implements Publisher, QueueOwner {
     if (this.#failure !== undefined) throw this.#failure
     const { refusal } = this.#routes
     if (refusal !== undefined) throw refusal
-    if (kind !== KIND.plain && isFamily(source, start)) this.#routes.checkFamily()
     const headers = kind === KIND.plain ? start : start + HEADERS_LENGTH_BYTES
     const body = kind === KIND.plain ? start : headers + source.readUInt16BE(start)
     let forwarder = this.#routes.forwarderFor(source, headers, body, end)

@@ -44,8 +44,6 @@ interface FormerRouting {
 export interface RouterHost {
   readonly idRequests: IdRequests
   tracksIds(topic: TopicName): boolean
-  /** The nodes that know no jobs with children. */
-  lackingChildren(): readonly string[]
   /** Why this node refuses all publishes; undefined while it does not. */
   refusal(): PublishFailure | undefined
   forwarderOf(shard: number): Forwarder
@@ -159,13 +157,6 @@ export class Router implements TopicRouter, Routes {
 
   forwarderOf(shard: number): Forwarder {
     return this.#host.forwarderOf(shard)
-  }
-
-  checkFamily(): void {
-    const nodes = this.#host.lackingChildren().join(', ')
-    if (nodes === '') return
-    const text = `a job with children needs every nsqd to be upgraded; too old: ${nodes}`
-    throw new PublishFailure('other', text)
   }
 
   get refusal(): PublishFailure | undefined {

@@ -14,7 +14,7 @@ import type { ClusterTransport } from '../../replication/transport.ts'
 import { STATUS, type Status, STATUS_SUBJECT } from './status.ts'
 
 /** The oldest release, and the last feature that it has added. */
-const MINIMUM = { release: '0.8.0', feature: 'locate' } as const
+const MINIMUM = { release: '0.9.0', feature: 'message_fields' } as const
 /** An idle node announces itself every 3 s. */
 export const LISTEN_MS = 3_500
 const CHECK_MS = 100

@@ -61,8 +61,6 @@ export class Peers {
   onStatus: (status: Status) => void = () => undefined
   /** Called once for each process that is too old. Such a process does not become a peer. */
   onRefused: (status: Status) => void = () => undefined
-  /** Whether a node would lose data of the cluster's partitions. It then counts as unavailable, and so is given no shard. */
-  isUnfit: (status: Status) => boolean = () => false
   /** When this node last came back after it was cut off from NATS, or paused. */
   returnedMs = -Infinity
   readonly #bus: Bus
@@ -87,9 +85,8 @@ export class Peers {
   start(): void {
     this.#bus.subscribe(STATUS_SUBJECT, (body) => {
       this.#noteContact()
-      const heard = json.tryParse(STATUS, body)
-      if (heard === undefined || heard.id === this.self.id) return
-      const status = this.isUnfit(heard) ? { ...heard, isAvailable: false } : heard
+      const status = json.tryParse(STATUS, body)
+      if (status === undefined || status.id === this.self.id) return
       const untilMs = this.#clock.now() + MISSED_LIMIT * status.intervalMs
       if (isTooOld(status)) return this.#refuse(status, untilMs)
       const isNew = this.find(status.id) === undefined

@@ -19,9 +19,6 @@ import { askAll, Survey } from './survey.ts'
 const NO_LEADER = "the queue's first partition has no leader"
 
 export async function askAboutSchedules(nodes: Nodes, call: ScheduleCall): Promise<NodeReply> {
-  const outdated = nodes.lacking('queue_schedules')
-  if (outdated.length > 0)
-    return unavailable(`${outdated.join(', ')} would lose a queue's schedules: finish the upgrade`)
   const first = nodes.firstPartition()
   const leader = first?.leader
   const toFirst: NodeScheduleCall =

@@ -4,7 +4,6 @@ import type { Topic } from '@tsq/broker'
 import {
   type AddCall,
   type ChannelName,
-  CHILDREN_FEATURE,
   type Family,
   familyProblem,
   longestDelayOf,
@@ -16,7 +15,7 @@ import type { JobHost } from '../host.ts'
 
 /** The body of the message, and the longest delay of a child. @throws {CallError} */
 export function packFamily(
-  { options, replication }: JobHost,
+  { options }: JobHost,
   topic: Topic,
   call: AddCall | ReplaceCall,
 ): { readonly body: Buffer; readonly delayMs: number } {
@@ -28,9 +27,6 @@ export function packFamily(
     const detail = 'a job with children runs when they have ended, so it takes no delay and no ttl'
     throw new CallError(400, 'INVALID_CALL', `${detail}; give those to the children`)
   }
-  const tooOld = replication?.coordinator?.peers.lacking(CHILDREN_FEATURE) ?? []
-  if (tooOld.length > 0 && replication!.isReplicated(topic.name))
-    throw unsupported(`upgrade every nsqd first; too old: ${tooOld.join(', ')}`)
   checkSettings(topic, call.channel as ChannelName | undefined)
   for (const [at, job] of [family, ...children].entries()) {
     const headers = 'headers_json' in job ? (job.headers_json ?? '') : ''

@@ -57,11 +57,9 @@ export async function promoteMessages(
 ): Promise<Promotion | undefined> {
   const ids = messageIdsOf(topic, target)
   checkNotMoving(host, topic, ids)
-  const peersReadPromotions = host.replication?.coordinator?.peers.lacking('calls').length === 0
-  const options = { token, peersReadPromotions }
   // Unlike a pause, a suspension ends by itself, so the caller should try again.
   const isSuspended = topic.parts.some(({ fanout }) => fanout.isSuspended && !fanout.isPaused)
-  const outcomes = await Promise.all(ids.map((id) => promoteMessage(topic, id, only, options)))
+  const outcomes = await Promise.all(ids.map((id) => promoteMessage(topic, id, only, token)))
   const found = outcomes.filter((one) => typeof one === 'object')
   const at = outcomes.findIndex((one) => typeof one === 'object' && one.length > 0)
   if (found.length > 0) return { messageId: ids[Math.max(at, 0)], channels: found.flat() }

@@ -44,8 +44,8 @@ export class PeerWatches {
     const fail = (reason: string): void =>
       tell(unknown('INCOMPLETE', `${address} has the job, but ${reason}`, false))
     const peer = this.#replication.coordinator?.peers.others.find((one) => one.address === address)
-    if (peer?.features.includes('results') !== true) {
-      fail(peer === undefined ? 'has left' : 'must be upgraded before the job can be watched')
+    if (peer === undefined) {
+      fail('has left')
       return () => {}
     }
     const client =

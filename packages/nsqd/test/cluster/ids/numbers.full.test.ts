@@ -132,12 +132,3 @@ for (const by of ['itself', 'a change of the count']) {
     assert.equal(deliveries.length, KEYS.length)
   })
 }
-
-test('a stored layout keeps its rule while a node could not probe it', async (t) => {
-  const cluster = await withSplitNumbers({ partitions: 2 })
-  for (const { coordinator } of cluster.listening)
-    t.mock.method(coordinator.peers, 'lacking', () => ['previous:4151'])
-  await cluster.change({ kind: 'set', values: { partitions: 6 } })
-  await cluster.timeline.pass(70_000)
-  assert.equal(layoutOf(cluster).joinsNumbers, undefined)
-})

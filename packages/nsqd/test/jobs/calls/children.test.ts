@@ -1,15 +1,10 @@
-// The calls `add` and `children` over HTTP, and their refusal during a rolling upgrade.
+// The calls `add` and `children` over HTTP.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { type TopicName, withHeaders } from '@tsq/protocol'
-import { SEED } from '@tsq/testing'
-
-import { SimulatedCluster } from '../../cluster/simulation/cluster.ts'
 import { call } from '../../support/http.ts'
 import { runNsqd } from '../../support/nsqd.ts'
-import { SimulatedApi } from '../../support/simulated-api.ts'
 import { Client } from './outcomes.ts'
 
 const DECLARE = 'PUT /channel/declare?topic=q&channel=c&queue=true'
@@ -87,24 +82,4 @@ test('an invalid family is refused whole', async (t) => {
   const late = [{ body: 'x', delay_ms: 2 ** 50 }]
   await client.expect('add', { ...FAMILY, children: late }, 'refused INVALID_DEFER')
   assert.deepEqual((await client.answer('list')).page!.jobs, [])
-})
-
-test('a family is refused while a node lacks the feature, also as a publish', async (t) => {
-  const { timeline, listening } = await SimulatedCluster.start(SEED)
-  const node = listening[0]!
-  const api = new SimulatedApi(node)
-  const client = await clientOf(
-    async (...request) => (await timeline.wait(api.request(...request))).text,
-  )
-  await timeline.pass(30_000)
-  const lacking = t.mock.method(node.coordinator.peers, 'lacking', (feature: string) =>
-    feature === 'children' ? ['old:4151'] : [],
-  )
-  await client.expect('add', FAMILY, 'refused CHILDREN_NOT_SUPPORTED')
-  const headers = Buffer.from('{"##id":"doc","##with_children":"true"}')
-  const message = withHeaders(headers, Buffer.from('{"body":"merge","children":[]}'))
-  const { intake } = node.broker.topic('q' as TopicName).openPublisher()
-  assert.throws(() => intake.publishWithHeaders(message, 0, message.length, 0), /old:4151/)
-  lacking.mock.restore()
-  await client.expect('add', FAMILY, 'done added')
 })

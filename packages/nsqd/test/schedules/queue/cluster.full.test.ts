@@ -132,14 +132,3 @@ test('a replicated queue without partitions takes no first schedule', async () =
   await world.grow()
   assert.equal(await set(world, world.b, 'a'), 'added')
 })
-
-test('no schedule is stored while a node of the previous release runs', async (t) => {
-  const world = await startWorld()
-  await world.join()
-  await world.grow()
-  const lacking = t.mock.method(world.process(2).coordinator.peers, 'lacking', () => ['old:4151'])
-  const reply = await call(world, world.b, { op: 'schedule', id: 'a', definition: YEARLY })
-  assert.match(reply.detail!, /old:4151 would lose/)
-  lacking.mock.restore()
-  assert.deepEqual(await idsIn(world), [])
-})
