@@ -1,6 +1,6 @@
 // From the previous release to this checkout: node e2e/dist/upgrade/main.js <built checkout of the previous release>
 
-import { refuseOlderServer, upgradeDataPath } from './upgrade.ts'
+import { upgradeDataPath, useOlderServer } from './upgrade.ts'
 
 const [older] = process.argv.slice(2)
 if (older === undefined) {
@@ -11,5 +11,5 @@ for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
   await upgradeDataPath(older, signal)
   process.stdout.write(`${signal}: the messages, ids and settings are kept\n`)
 }
-await refuseOlderServer(older)
-process.stdout.write('a Queue refuses the older nsqd, and stores nothing\n')
+await useOlderServer(older)
+process.stdout.write("this checkout's Queue and EventBus work with the older nsqd\n")

@@ -1,11 +1,12 @@
 // One nsqd is upgraded on its data path. The fixtures cover stored data in more depth, but not the very commit that users run.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import path from 'node:path'
 
 import { Consumer } from '@tsq/client'
 import { NsqdProcess, TempFolder, until } from '@tsq/testing'
-import { Queue } from 'tsq'
+import { EventBus, Queue } from 'tsq'
 
 const OURS = path.resolve(import.meta.dirname, '../../..')
 const TOPIC = 'orders'
@@ -55,13 +56,57 @@ export async function upgradeDataPath(older: string, signal: 'SIGTERM' | 'SIGKIL
   assert.doesNotMatch(after.output, /damaged|ERROR/)
 }
 
-/** Servers are upgraded first. An application that comes too early must be told so. */
-export async function refuseOlderServer(older: string): Promise<void> {
+/** An application may be upgraded before its servers, so this checkout's options must work on the older nsqd. */
+export async function useOlderServer(older: string): Promise<void> {
   using folder = new TempFolder('upgrade')
   await using nsqd = await start(older, folder.path)
-  await using queue = new Queue('mail', { connection: nsqd.httpAddress }).on('error', () => {})
-  await assert.rejects(queue.add({}), { code: 'NOT_SUPPORTED', message: /upgrade every nsqd/i })
-  assert.equal(await nsqd.topic('mail'), undefined)
+  await useJobOptions(nsqd.httpAddress)
+  await useEventOptions(nsqd)
+  assert.doesNotMatch(nsqd.output, /ERROR/)
+}
+
+async function useJobOptions(connection: string): Promise<void> {
+  await using queue = new Queue<string>('documents', { connection, keepResults: true, attempts: 1 })
+  const skip = { id: 'taken', name: 'echo', skipIfTaken: true }
+  const children = [{ name: 'fail', data: '' }]
+  const family = { ...skip, id: 'parent', children, allowFailedChildren: true }
+  for (const options of [skip, family]) {
+    assert.equal((await queue.add('first', options)).status, 'added')
+    assert.equal((await queue.add('other', options)).status, 'duplicate')
+  }
+  await queue.add('first', { id: 'due', name: 'echo', delay: new Date(Date.now() + LONG_DEFER_MS) })
+  await queue.add('replaced', { id: 'due', name: 'echo', replace: true })
+  await queue.add('', { id: 'stopped', name: 'outlast' })
+
+  const started = Promise.withResolvers<void>()
+  queue.on('failed', () => {})
+  queue.work({
+    echo: ({ data }) => data,
+    fail: () => Promise.reject(new Error('as planned')),
+    async outlast({ signal, markCompleted }) {
+      started.resolve()
+      await once(signal, 'abort')
+      markCompleted()
+      return 'completed'
+    },
+  })
+  await started.promise
+  await queue.cancel('stopped', { running: true })
+  const ids = ['taken', 'parent', 'due', 'stopped']
+  const results = await Promise.all(ids.map((id) => queue.result(id, { timeout: '30s' })))
+  assert.deepEqual(results, ['first', 'first', 'replaced', 'completed'])
+}
+
+async function useEventOptions(nsqd: NsqdProcess): Promise<void> {
+  await using bus = new EventBus({ connection: nsqd.httpAddress })
+  const received: string[] = []
+  bus.consume(TOPIC, CHANNEL, (event) => void received.push(event.text()))
+  await bus.ready()
+  for (const text of ['first', 'other'])
+    await bus.publish(TOPIC, text, { id: 'taken', skipIfTaken: true })
+  await bus.publish(TOPIC, 'due', { delay: new Date(Date.now() + 100) })
+  await until('the last event has come', () => received.includes('due'))
+  assert.deepEqual(received, ['first', 'due'])
 }
 
 function start(checkout: string, dataPath: string): Promise<NsqdProcess> {

@@ -117,7 +117,7 @@ export class Application {
     this.#mail = this.#open('mail')
   }
 
-  /** Call it once nsqd is upgraded, which this checkout's libraries need. It starts the mail. What runs already stays as it is. */
+  /** Call it once nsqd is upgraded. It starts the mail. What runs already stays as it is. */
   upgrade(): void {
     this.#isUpgraded = true
     this.#startMail()

@@ -2,7 +2,6 @@
 
 import { advertisedPortFindings } from './advertised-ports.ts'
 import type { Servers } from './api/arguments.ts'
-import { AdminError } from './api/error.ts'
 import { missedNodes, withoutDrained } from './api/missed-nodes.ts'
 import { summaryOf, totalsOf } from './api/operations/stats.ts'
 import type { NodeFailure, TopicSummary } from './api/types.ts'
@@ -19,7 +18,7 @@ import type { SourceError } from './http/upstream-error.ts'
 import { localClusterToInspect } from './local-cluster.ts'
 import { lookupdTraces } from './lookupd-traces.ts'
 import { httpAddressOf } from './node-info.ts'
-import { tooOldAmong } from './oldest-release.ts'
+import { refuseOlderNodes } from './oldest-release.ts'
 import { otherNodes } from './other-nodes.ts'
 import { withoutHosts } from './replaced-hosts.ts'
 import { readAs } from './responses/fields.ts'
@@ -91,8 +90,7 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
     if (isWholeCluster || servers === undefined || lookupds.length > 0)
       await reports.askPeers(new Survey(api))
     await reports.diagnosed()
-    const tooOld = await tooOldAmong(api, reports.responding)
-    if (tooOld !== undefined) throw new AdminError('NOT_SUPPORTED', tooOld)
+    await refuseOlderNodes(api, reports.responding)
     const status = reports.result(lookupds, traces.topics, maxUnconsumedMs)
     const named = new Set([
       ...registered,

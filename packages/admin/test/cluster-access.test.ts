@@ -20,7 +20,7 @@ const TIMEOUT = new SourceError('timeout', 'a:1', 0)
 function setUp(
   nsqds: string[],
   responses: (Json | Error)[] = [],
-  features = ['announces_drain'],
+  features = ['results'],
   silent = new Set<string>(),
   needsEachNode?: Reach['needsEachNode'],
   partitions: object[] = [],

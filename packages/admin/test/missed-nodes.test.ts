@@ -19,7 +19,7 @@ async function adminWith(t: TestContext, topic: object = {}) {
     },
     '/channel/empty': {},
     '/channel/pause': {},
-    '/info': { features: ['find_message', 'dead', 'announces_drain'] },
+    '/info': { features: ['find_message', 'dead', 'results'] },
     '/dead/list': { messages: [], left: 0 },
     '/dead/return': { returned: 2, left: 0 },
     '/dead/drop': { dropped: 0, left: 0 },

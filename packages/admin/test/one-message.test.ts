@@ -10,7 +10,7 @@ const ID = '0123456789abcdef'
 /** An nsqd that has the routes for messages, but not `POST /calls`. */
 async function adminOf(t: TestContext, routes: Readonly<Record<string, Stub>>): Promise<Admin> {
   const { address } = await upstream(t, {
-    '/info': { features: ['dead', 'find_message', 'jobs', 'manage_jobs', 'announces_drain'] },
+    '/info': { features: ['dead', 'find_message', 'jobs', 'manage_jobs', 'results'] },
     '/stats': { topics: [{ topic_name: 'mail' }] },
     ...routes,
   })
@@ -58,6 +58,6 @@ test("the error for an unknown id quotes nsqd's reason, whatever its words are",
 test('a job call to a node that does not answer such calls says what to do', async (t) => {
   await assert.rejects(callJob(await adminOf(t, {}), { op: 'find', topic: 'mail', id: ID }), {
     code: 'NOT_SUPPORTED',
-    message: /127\.0\.0\.1:\d+ does not answer calls about single messages; upgrade it/,
+    message: /127\.0\.0\.1:\d+ does not answer calls about single messages; it must be tsq's/,
   })
 })

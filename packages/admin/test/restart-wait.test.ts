@@ -29,7 +29,7 @@ function setUp(t: TestContext, awayMsAt: (request: number, path: string) => numb
       return { departed: [{ node: GONE, age_ms: 3_600_000 }, ...owner] }
     }
     if (!running.includes(node)) throw new SourceError('connection refused', node, 0)
-    if (path === '/info') return { features: ['jobs', 'schedules', 'announces_drain'] }
+    if (path === '/info') return { features: ['jobs', 'schedules', 'results'] }
     if (path === '/stats') return { topics: [] }
     if (path === '/schedules') return { schedules: node === OWNER ? [SCHEDULE] : [] }
     if (body?.includes('every')) setOn.push(node)

@@ -43,7 +43,7 @@ function adminOf(faults: Faults): Admin {
       }
     }
     if (!running.includes(node)) throw new SourceError('connection refused', node, 0)
-    if (path === '/info') return { features: ['jobs', 'manage_jobs', 'dead', 'announces_drain'] }
+    if (path === '/info') return { features: ['jobs', 'manage_jobs', 'dead', 'results'] }
     if (path === '/dead/list') return { messages: [], left: 0 }
     if (path === '/stats') {
       const topic = {
@@ -136,7 +136,7 @@ test('a node that gossip reports as down stops no replacement, and nothing once 
       topics: [{ topic_name: 't', channels: [] }],
       gossip: { absent: [{ node: OWNER, state: 'dead' }] },
     },
-    '/info': { features: ['jobs', 'announces_drain'] },
+    '/info': { features: ['jobs', 'results'] },
     '/topic/pause': {},
     '/message/replace': { result: 'added' },
   })

@@ -14,7 +14,7 @@ export class OwnRunTimeCheck {
       const own = headers?.[RUN_TIME_HEADER]
       if (own === undefined || this.#hasWarned) continue
       const ownMs = parseRunTime(own)!
-      const ceilingMs = connector.limits!.maxOwnRunTimeMs!
+      const ceilingMs = connector.limits!.maxOwnRunTimeMs
       if (ownMs <= ceilingMs) continue
       this.#hasWarned = true
       connector.warn(

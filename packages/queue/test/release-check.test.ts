@@ -1,4 +1,4 @@
-// Queue and EventBus refuse an nsqd that lacks the feature which they need.
+// Queue and EventBus refuse an nsqd that is too old, or is NSQ's.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -9,7 +9,7 @@ import { test, type TestContext } from 'node:test'
 import { EventBus, Queue } from '../src/index.ts'
 
 /** Answers as an older nsqd does, and also as its nsqlookupd if it `gossips`. */
-async function olderNsqd(t: TestContext, gossips: boolean) {
+async function olderNsqd(t: TestContext, gossips: boolean, features?: readonly string[]) {
   const changes: string[] = []
   const server = createServer(({ method, url = '' }, response) => {
     if (method !== 'GET') changes.push(url)
@@ -20,8 +20,7 @@ async function olderNsqd(t: TestContext, gossips: boolean) {
       tcp_port: port,
     }
     const path = url.split('?')[0]
-    if (path === '/info')
-      response.end(JSON.stringify({ ...node, features: ['jobs', 'queues', 'durability'] }))
+    if (path === '/info') response.end(JSON.stringify({ ...node, features }))
     else if (path === '/nodes' && gossips) response.end(JSON.stringify({ producers: [node] }))
     else response.writeHead(404).end('{"message":"NOT_FOUND"}')
   })
@@ -31,12 +30,18 @@ async function olderNsqd(t: TestContext, gossips: boolean) {
   return { address: `127.0.0.1:${port}`, changes }
 }
 
-for (const gossips of [false, true]) {
-  test(`an older nsqd is refused by name, ${gossips ? 'with' : 'without'} discovery`, async (t) => {
-    const { address: connection, changes } = await olderNsqd(t, gossips)
+const SERVERS = [
+  ['an older nsqd', 'is older than tsq 0.9.0', ['jobs', 'queues', 'announces_drain'], false],
+  ['an older nsqd with discovery', 'is older than tsq 0.9.0', ['jobs', 'announces_drain'], true],
+  ["NSQ's nsqd", "is NSQ's, which has no jobs or events", undefined, false],
+] as const
+
+for (const [name, problem, features, gossips] of SERVERS) {
+  test(`${name} is refused by name`, async (t) => {
+    const { address: connection, changes } = await olderNsqd(t, gossips, features)
     const refusal = {
       code: 'NOT_SUPPORTED',
-      message: new RegExp(`^nsqd ${connection} is older .* Upgrade every nsqd first`),
+      message: new RegExp(`^nsqd ${connection} ${problem}. Upgrade every nsqd`),
     }
     await using queue = new Queue('mail', { connection }).on('error', () => {})
     await assert.rejects(queue.add(1), refusal)

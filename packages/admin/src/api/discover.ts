@@ -1,7 +1,7 @@
 // Finds the nodes that an operation of Admin must reach.
 
 import { httpAddressOf, type NodeInfo, registeredNodesIn } from '../node-info.ts'
-import { tooOldAmong } from '../oldest-release.ts'
+import { refuseOlderNodes } from '../oldest-release.ts'
 import { readAs } from '../responses/fields.ts'
 import { DEPARTED } from '../responses/nodes.ts'
 import { type Getter, Survey, valuesOf } from '../survey.ts'
@@ -77,8 +77,7 @@ export async function discover(
 
   const wanted = answers.filter(({ value }) => topic === undefined || value.found !== undefined)
   const addresses = wanted.map(({ source }) => source)
-  const tooOld = await tooOldAmong(api, addresses)
-  if (tooOld !== undefined) throw new AdminError('NOT_SUPPORTED', tooOld)
+  await refuseOlderNodes(api, addresses)
   const unlisted = wanted.filter(({ value }) => value.found?.unlisted).map(({ source }) => source)
   const replicated = answers.filter(({ value }) => value.replication).map(({ source }) => source)
   const members = membersIn(answers.map(({ value }) => value.replication))

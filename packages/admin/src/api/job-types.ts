@@ -37,7 +37,7 @@ export interface Declared {
     readonly maxRequeueDelayMs: number
     readonly maxRunTimeMs: number
     /** The ceiling of a job's own limit. */
-    readonly maxOwnRunTimeMs?: number
+    readonly maxOwnRunTimeMs: number
   }
 }
 

@@ -105,8 +105,8 @@ export function ampleBytes(sizeBytes: number): number {
 export function isOutOfSpace(node: NodeReport['node']): boolean {
   if (node === undefined) return false
   const free = node.disk_free_bytes ?? Infinity
-  const needed = Math.max((node.disk_reserve_bytes ?? 0) / 2, MIN_ROOM_BYTES)
-  return node.disk_full === true || (free < needed && isAlmostFull(free, node.disk_size_bytes ?? 0))
+  const needed = Math.max(node.disk_reserve_bytes / 2, MIN_ROOM_BYTES)
+  return node.disk_full || (free < needed && isAlmostFull(free, node.disk_size_bytes ?? 0))
 }
 
 interface Certificate {

@@ -322,7 +322,7 @@ export const FINDINGS = {
   },
   TOMBSTONED: { levels: ['notice'], entry: OTHER, advice: { stop: 'To retire it, stop it now.' } },
   OLDER_VERSION: {
-    levels: ['notice', 'warning'],
+    levels: ['notice'],
     entry: OTHER,
     advice: { upgrade: 'Finish the upgrade.' },
   },

@@ -151,10 +151,13 @@ export const DECLARED = object(
     settings: essential(map('The effective value of every setting of the topic and the channel.')),
     limits: essential(
       object(
-        { max_delay: integer(), max_requeue_delay: integer(), max_run_time: integer() },
         {
+          max_delay: integer(),
+          max_requeue_delay: integer(),
+          max_run_time: integer(),
           max_own_run_time: integer("The ceiling of a message's header `##max_run_time`."),
         },
+        {},
         {
           description:
             "The `max_delay`, `max_requeue_delay` and `max_run_time` that the settings and nsqd's flags together allow, in milliseconds.",

@@ -278,8 +278,7 @@ void suite('summary routes', () => {
       nodes.map(({ node }) => node),
       cluster.nodeAddresses,
     )
-    const up = Number(json['sampled_at']) - 1_000
-    const vitals = { up_ms: up, memory_bytes: 5_000, disk_bytes: 600, disk_free_bytes: 70 }
+    const vitals = { up_ms: 86_400_000, memory_bytes: 5_000, disk_bytes: 600, disk_free_bytes: 70 }
     assert.deepEqual(nodes[0], {
       ...vitals,
       node: cluster.nodeAddresses[0],

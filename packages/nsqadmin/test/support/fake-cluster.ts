@@ -279,6 +279,8 @@ export class FakeCluster implements AsyncDisposable {
         disk_bytes: 600,
         disk_free_bytes: 70,
         disk_size_bytes: 800,
+        up_ms: 86_400_000,
+        time_ms: Date.now(),
       },
       ...(replication === undefined ? {} : { replication }),
     }

@@ -387,7 +387,7 @@ function nodeSnapshot(
   }
 }
 
-function largestTopics(topics: readonly Topic[]): NonNullable<NodeSnapshot['largest_topics']> {
+function largestTopics(topics: readonly Topic[]): NodeSnapshot['largest_topics'] {
   return topics
     .map((topic) => ({
       topic,

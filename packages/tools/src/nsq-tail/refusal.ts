@@ -36,7 +36,7 @@ export async function refuseToTakeBacklog(
     for (const topic of values.topics) {
       const nodes = await nodesThatWouldLose(cluster, topic, isWatching)
       if (nodes.length === 0) continue
-      const instead = isWatching ? "upgrade to this release's nsqd" : 'leave out --channel'
+      const instead = isWatching ? "replace NSQ's nsqd with tsq's" : 'leave out --channel'
       throw new Error(
         `topic ${topic} has no channel on ${nodes.join(', ')}, so this tail would take its messages; run "tsq channel create ${topic} <channel>" first, or ${instead}`,
       )

@@ -76,8 +76,8 @@ function isOutage(error: unknown): error is AdminError {
 
 function explained(error: unknown): unknown {
   const failed = (error instanceof AdminError && error.result?.failed) || []
-  const old = failed.find(({ code }) => code === 'NOT_FOUND')
-  if (old === undefined) return error
-  const text = `${old.node} cannot watch jobs; upgrade it to this release of tsq`
+  const nsq = failed.find(({ code }) => code === 'NOT_FOUND')
+  if (nsq === undefined) return error
+  const text = `${nsq.node} cannot watch jobs; replace NSQ's nsqd with tsq's`
   return new AdminError('NOT_SUPPORTED', text)
 }

@@ -122,7 +122,7 @@ async function discoverCallable(operation: Operation, topic: string): Promise<Di
 }
 
 function unsupported(node: string): NodeFailure {
-  const message = `${node} does not answer calls about single messages; upgrade it to this release of tsq`
+  const message = `${node} does not answer calls about single messages; it must be tsq's nsqd, of a supported release`
   return { node, kind: 'nsqd', code: 'NOT_SUPPORTED', message }
 }
 

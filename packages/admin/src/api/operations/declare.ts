@@ -91,7 +91,7 @@ export async function declare(
   if (nodes.length > 0 && nodes.every(isInCatalog)) excuseAbsent(operation)
   if (nodes.some(({ settings }) => Number(settings['partitions']) > 0)) operation.excuseMissed()
   const lowest = (name: keyof Declared['limits']): number =>
-    Math.min(...nodes.map(({ limits }) => limits[name] ?? 0))
+    Math.min(...nodes.map(({ limits }) => limits[name]))
   return {
     ...operation.result(nodes),
     changed: nodes.some(({ changed }) => changed),
@@ -175,7 +175,7 @@ function declaredOf(body: TypeOf<typeof DECLARED>): Declared {
       maxDelayMs: limits.max_delay,
       maxRequeueDelayMs: limits.max_requeue_delay,
       maxRunTimeMs: limits.max_run_time,
-      ...(limits.max_own_run_time !== undefined && { maxOwnRunTimeMs: limits.max_own_run_time }),
+      maxOwnRunTimeMs: limits.max_own_run_time,
     },
   }
 }

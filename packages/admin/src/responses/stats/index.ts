@@ -113,14 +113,21 @@ const NODE = object(
     disk_bytes: integer("The size of all topics' logs on this node."),
     disk_free_bytes: nullable(integer("The free space on the data path's file system.")),
     disk_size_bytes: nullable(integer("The size of the data path's file system.")),
-  },
-  {
-    tsq_version: text('The release of tsq. It is absent in 0.8.0 and earlier.'),
+    tsq_version: text('The release of tsq.'),
     largest_topics: list(
       object({ topic: name(), bytes: integer(), kept_bytes: integer(), kept_by: text() }),
       'Up to ten topics, each with the `bytes` of its logs. `kept_bytes` estimates the part that every channel has finished, and that the setting `kept_by` keeps.',
       MAX_ITEMS,
     ),
+    disk_reserve_bytes: integer('The free space below which publishes are refused.'),
+    disk_full: boolean('True if publishes are refused for lack of disk space.'),
+    time_ms: integer("The node's wall clock, in Unix milliseconds."),
+    up_ms: integer('The time since the node started, on a monotonic clock.'),
+    ack_after: text(
+      'The flag `--ack-after`, which applies to topics that ask for no level of durability.',
+    ),
+  },
+  {
     nsq_file_bytes: integer("The size of NSQ's queue files in the data path, if any are left."),
     deleted_channels: list(
       text(),
@@ -134,8 +141,6 @@ const NODE = object(
       text(),
       'With `--auto-create-topics=false`: the topics that were created for all nodes, and deleted on this one.',
     ),
-    disk_reserve_bytes: integer('The free space below which publishes are refused.'),
-    disk_full: boolean('True if publishes are refused for lack of disk space.'),
     disk_error_code: text(
       "The system's error code, such as `EROFS`, while the disk is not writable.",
     ),
@@ -157,8 +162,6 @@ const NODE = object(
       'The certificates in use, each with its `flag` and `expires_in_ms`, which is negative once it has expired.',
       MAX_ITEMS,
     ),
-    time_ms: integer("The node's wall clock, in Unix milliseconds."),
-    up_ms: integer('The time since the node started, on a monotonic clock.'),
     lost_message_count: integer(
       'How many messages could not be read from disk since the node started.',
     ),
@@ -183,9 +186,6 @@ const NODE = object(
     ),
     disk_stalled_ms: integer(
       'For how long the oldest read or sync in progress has had no answer. Present from one second on.',
-    ),
-    ack_after: text(
-      'The flag `--ack-after`, which applies to topics that ask for no level of durability.',
     ),
     auto_create_topics: boolean('False if the node runs with `--auto-create-topics=false`.'),
     draining: boolean(
