@@ -24,7 +24,7 @@ import { ENTRY_POINTS, root } from './manifests.ts'
 
 /** The types that programs make. They only read the others. */
 const INPUT =
-  /(?:^Job|Options|Handler|Connection|Definition|Declaration|Filter|Change|Changes|Logger|Schema|Tracing|Config)$/
+  /(?:^Job|Options|Handler|Connection|Definition|Declaration|Filter|Change|Changes|Logger|Schema|Tracing|Config|Position)$/
 /** An export is a value, a type or a generic type. The forms that it lacks fail against both packages. */
 const FORMS = ['typeof %', '%', '%<Sample>']
 const PROGRAM_FOLDERS = ['examples', 'e2e', 'packages/tsq/test', 'packages/client/examples']

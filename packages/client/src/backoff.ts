@@ -1,6 +1,6 @@
 // How long to wait after failures: between reconnects, and in a consumer's back-off.
 
-import { expecting, RULES, checkCall } from '@tsq/protocol/calls'
+import { checkCall, expecting, plainMs, RULES, type TemporalDuration } from '@tsq/protocol/calls'
 
 import { invalidArgument } from './api/constructors.ts'
 
@@ -21,13 +21,16 @@ export type BackoffStrategy = (level: number) => number
  *
  * @category Consumer
  */
-export function exponentialBackoff(multiplierMs = 1_000): BackoffStrategy {
+export function exponentialBackoff(
+  multiplierMs: number | TemporalDuration = 1_000,
+): BackoffStrategy {
   checkCall(
     { name: 'exponentialBackoff', parameters: [MULTIPLIER], hint: LIMIT_HINT },
     arguments,
     invalidArgument,
   )
-  return (level) => multiplierMs * 2 ** level
+  const ms = plainMs('multiplierMs', multiplierMs, invalidArgument)
+  return (level) => ms * 2 ** level
 }
 
 /**
@@ -36,7 +39,7 @@ export function exponentialBackoff(multiplierMs = 1_000): BackoffStrategy {
  * @category Consumer
  */
 export function fullJitterBackoff(
-  multiplierMs = 1_000,
+  multiplierMs: number | TemporalDuration = 1_000,
   random: () => number = Math.random,
 ): BackoffStrategy {
   checkCall(
@@ -44,7 +47,8 @@ export function fullJitterBackoff(
     arguments,
     invalidArgument,
   )
-  return (level) => random() * multiplierMs * 2 ** level
+  const ms = plainMs('multiplierMs', multiplierMs, invalidArgument)
+  return (level) => random() * ms * 2 ** level
 }
 
 export interface ReconnectLimits {

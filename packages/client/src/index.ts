@@ -3,6 +3,7 @@ export type { BackoffStrategy } from './backoff.ts'
 export type { Body } from './body.ts'
 export type { EmbeddedNsqd } from './connection/embedded-nsqd.ts'
 export { VERSION } from '@tsq/protocol'
+export type { TemporalDuration } from '@tsq/protocol/calls'
 export { Consumer } from './consumer/consumer.ts'
 export type { ConsumerEvents, ConsumerStats } from './consumer/consumer-events.ts'
 export type {

@@ -1,7 +1,12 @@
 // Option tables. Each option is declared once, with its default, its validation and its
 // documentation. The types and the pages in docs/reference/client are derived from these tables.
 
-import { type Advice, unknownOption } from '@tsq/protocol/calls'
+import {
+  type Advice,
+  type TemporalDuration,
+  unknownOption,
+  withPlainTimes,
+} from '@tsq/protocol/calls'
 
 import { OptionError } from './errors.ts'
 import { isThenable } from './thenable.ts'
@@ -19,9 +24,12 @@ export type OptionTable = Readonly<Record<string, OptionSpec<unknown>>>
 export type OptionsOf<T extends OptionTable> = {
   readonly [K in keyof T]: T[K] extends OptionSpec<infer V> ? V : never
 }
-/** What a user may pass: any of the options. Undefined means the default. */
+/** What a user may pass: any of the options. Undefined means the default. An option in milliseconds also takes a duration. */
 export type GivenOptions<T extends OptionTable> = {
-  readonly [K in keyof T]?: OptionsOf<T>[K] | undefined
+  readonly [K in keyof T]?:
+    | OptionsOf<T>[K]
+    | (K extends `${string}Ms` ? TemporalDuration : never)
+    | undefined
 }
 
 interface NumberRules {
@@ -117,10 +125,11 @@ export interface OptionHelp {
  */
 export function resolveOptions<T extends OptionTable>(
   table: T,
-  given: GivenOptions<T>,
+  passed: GivenOptions<T>,
   rules: (options: OptionsOf<T>) => readonly string[] = () => [],
   help?: OptionHelp,
 ): OptionsOf<T> {
+  const given = withPlainTimes(passed, (problem) => new OptionError([problem]))
   const problems: string[] = []
   const resolved: Record<string, unknown> = {}
   for (const name of Object.keys(given)) {

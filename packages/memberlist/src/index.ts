@@ -1,3 +1,4 @@
+export type { TemporalDuration } from './duration.ts'
 export { MemberlistError } from './errors.ts'
 export type { MemberlistErrorCode } from './errors.ts'
 export { Memberlist } from './memberlist.ts'

@@ -21,6 +21,7 @@ import {
 } from './application-adapter.ts'
 import { MAX_META_BYTES } from './wire/constants.ts'
 import { MAX_SUBJECT_BYTES } from './core/spreading/epidemic.ts'
+import { plainMs, type TemporalDuration } from './duration.ts'
 import { Keyring } from './wire/layers/keyring.ts'
 
 const RUN_ID_BYTES = 6
@@ -47,7 +48,7 @@ export interface BroadcastOptions {
 
 export interface TimeoutOptions {
   /** How long to wait, in milliseconds; 5,000 by default. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | TemporalDuration
 }
 
 /** One member of a cluster, with its view of the others. It runs from `create` until `close`. */
@@ -277,7 +278,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
    */
   async updateMeta(options: TimeoutOptions = {}): Promise<void> {
     this.#checkOpen()
-    const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
+    const timeoutMs = plainMs('timeoutMs', options.timeoutMs) ?? DEFAULT_TIMEOUT_MS
     const meta = this.#meta()
     // An `alive` message would bring this member back.
     if (this.#core.self.state === 'left') return
@@ -308,7 +309,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
    */
   async leave(options: TimeoutOptions = {}): Promise<void> {
     this.#checkOpen()
-    const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
+    const timeoutMs = plainMs('timeoutMs', options.timeoutMs) ?? DEFAULT_TIMEOUT_MS
     await withTimeout(timeoutMs, 'the broadcast did not complete', (done) => this.#core.leave(done))
   }
 

@@ -5,6 +5,7 @@ import { AddressRange, parseAddress } from './core/address.ts'
 import type { Member } from './core/members/member.ts'
 import type { Timing } from './core/settings.ts'
 import { parseTarget } from './core/streams/target.ts'
+import { plainMs, type TemporalDuration } from './duration.ts'
 import { MemberlistError } from './errors.ts'
 import { lan } from './presets.ts'
 import { DEFAULT_PORT, MAX_LABEL_BYTES } from './wire/constants.ts'
@@ -12,7 +13,13 @@ import { DEFAULT_PORT, MAX_LABEL_BYTES } from './wire/constants.ts'
 const MAX_NAME_BYTES = 255
 const DAY_MS = 86_400_000
 
-export interface MemberlistOptions extends Partial<Timing> {
+type GivenTiming = {
+  readonly [Name in keyof Timing]?:
+    | Timing[Name]
+    | (Name extends `${string}Ms` ? TemporalDuration : never)
+}
+
+export interface MemberlistOptions extends GivenTiming {
   /**
    * This member's name, which must be unique in the cluster. A restarted node should use a new
    * name, because the old one stays taken until its failure is detected. By default the host name
@@ -54,7 +61,9 @@ export interface MemberlistOptions extends Partial<Timing> {
    * of `join` are retried every `everyMs`. An address that a member once had is rejoined only if
    * the cluster there has a known member. `false` never rejoins, as in Go.
    */
-  readonly rejoin?: { readonly seeds?: readonly string[]; readonly everyMs?: number } | false
+  readonly rejoin?:
+    | { readonly seeds?: readonly string[]; readonly everyMs?: number | TemporalDuration }
+    | false
   /**
    * Whether `found`, which a rejoin met, is the member `known` after a restart under another name.
    * Without this function, a seed that has no other members is assumed to have restarted.
@@ -151,7 +160,7 @@ export function resolveOptions(given: MemberlistOptions): ResolvedOptions {
     label: Buffer.from(given.label ?? ''),
     allowed: (given.allow ?? []).flatMap((text) => AddressRange.parse(text) ?? []),
     maxMembers: given.maxMembers ?? 16_384,
-    rejoinIntervalMs: rejoin.everyMs ?? 30_000,
+    rejoinIntervalMs: plainMs('rejoin.everyMs', rejoin.everyMs) ?? 30_000,
     seeds: rejoin.seeds ?? [],
     applicationVersion: [min, max, current],
   }
@@ -163,7 +172,9 @@ export function resolveOptions(given: MemberlistOptions): ResolvedOptions {
 function onlyDefined(given: MemberlistOptions): Partial<Timing> {
   const names = [...Object.keys(TIMING), 'tcpPings']
   return Object.fromEntries(
-    Object.entries(given).filter(([name, value]) => names.includes(name) && value !== undefined),
+    Object.entries(given)
+      .filter(([name, value]) => names.includes(name) && value !== undefined)
+      .map(([name, value]) => [name, plainMs(name, value)]),
   )
 }
 
@@ -172,7 +183,8 @@ function* problemsOfKind(given: MemberlistOptions): Iterable<string> {
     if (value === undefined) continue
     const range = (TIMING as Readonly<Record<string, Range>>)[name]
     const kind = (OTHERS as Readonly<Record<string, string>>)[name]
-    if (range !== undefined) yield* problemsOfNumber(name, value, range)
+    if (range !== undefined)
+      yield* problemsOfNumber(name, name.endsWith('Ms') ? plainMs(name, value) : value, range)
     else if (kind === undefined)
       yield `unknown option ${name}: the options are ${Object.keys({ ...OTHERS, ...TIMING }).join(', ')}`
     else if (value === null || (typeof value !== kind && !(name === 'rejoin' && value === false))) {

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 
 import type { MessageHeaders, Tracing } from '@tsq/client'
 import { parseExactJson } from '@tsq/protocol'
+import type { PlainTimes } from '@tsq/protocol/calls'
 
 import { checkTable, DEFAULT_TABLE, quoted } from './names.ts'
 import { insertSql, type OutboxMessageOptions, rowValues } from './outbox.ts'
@@ -15,7 +16,7 @@ const ROWS_PER_STATEMENT = 1_000
 /** The driver copies a statement's values, and PostgreSQL refuses more than 1 GB of them. */
 const BYTES_PER_STATEMENT = 16 * 2 ** 20
 
-export interface JobWrite extends OutboxMessageOptions {
+export interface JobWrite extends PlainTimes<OutboxMessageOptions> {
   readonly id: string
   readonly action: 'add' | 'replace' | 'cancel'
   /** That of a cancellation is not delivered, but may have the order key, which chooses the partition. */

@@ -3,15 +3,18 @@
 import { encodeJson, type MessageHeaders, type Tracing, type TypedTopic } from '@tsq/client'
 import { checkHeaders, encodeHeaders, parseTopicName, SKIP_HEADER } from '@tsq/protocol'
 import {
+  checkCall,
   expecting,
   guard,
   isOptions,
   jsonText,
   kindOf,
   optionsOf,
+  type PlainTimes,
   RULES,
+  type TemporalDuration,
   unknownOption,
-  checkCall,
+  withPlainTimes,
 } from '@tsq/protocol/calls'
 
 import { checkTable, DEFAULT_TABLE, quoted } from './names.ts'
@@ -38,9 +41,9 @@ export interface OutboxMessageOptions {
   /** Makes a message whose `id` is taken a duplicate, even if its content differs. */
   readonly skipIfTaken?: boolean | undefined
   /** Minimum delay before delivery, counted from this call. */
-  readonly delayMs?: number | undefined
+  readonly delayMs?: number | TemporalDuration | undefined
   /** Time to live, counted from when the relay publishes the message. */
-  readonly ttlMs?: number | undefined
+  readonly ttlMs?: number | TemporalDuration | undefined
   readonly headers?: MessageHeaders | undefined
 }
 
@@ -135,9 +138,10 @@ export class Outbox<Topics extends object = Record<string, unknown>> {
     client: OutboxTransaction,
     topic: string,
     body: unknown,
-    options: OutboxMessageOptions,
+    given: OutboxMessageOptions,
   ): Promise<void> {
     const run = runnerFor(client)
+    const options = withPlainTimes(given, invalid)
     if (typeof topic !== 'string' || parseTopicName(topic) === undefined)
       throw new TypeError(`invalid topic name ${JSON.stringify(topic)}`)
     checkOptions(options)
@@ -176,14 +180,18 @@ export function insertSql(table: string, rowCount: number, condition?: string): 
 }
 
 /** @internal */
-export function rowValues(topic: string, body: unknown, options: OutboxMessageOptions): unknown[] {
+export function rowValues(
+  topic: string,
+  body: unknown,
+  options: PlainTimes<OutboxMessageOptions>,
+): unknown[] {
   checkOptions(options)
   const { key, id, delayMs } = options
   const values = [topic, ...bodyColumns(body), key, id, headersColumn(options), delayMs]
   return values.map((value) => value ?? null)
 }
 
-function checkOptions(options: OutboxMessageOptions): void {
+function checkOptions(options: PlainTimes<OutboxMessageOptions>): void {
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name))
   if (unknown !== undefined)
     throw new TypeError(`unknown option "${unknown}"; ${unknownOption(unknown, OPTIONS)}`)
@@ -215,7 +223,7 @@ function bodyColumns(body: unknown): [text: string | undefined, bytes: Buffer | 
 }
 
 /** Also checks the key and the id, which nsqd receives as headers. */
-function headersColumn(options: OutboxMessageOptions): string | undefined {
+function headersColumn(options: PlainTimes<OutboxMessageOptions>): string | undefined {
   const { key, id, ttlMs, skipIfTaken, headers = {} } = options
   const reserved = COLUMN_HEADERS.find((name) => name in headers)
   if (reserved !== undefined)

@@ -11,6 +11,7 @@ import type { Answer, JobCaller } from '@tsq/admin/calls'
 import type { Consumer, ConsumerOptions } from '@tsq/client'
 import { backoffMs } from '@tsq/daemon'
 import { asError, isEphemeralName, type JobCall } from '@tsq/protocol'
+import type { PlainTimes } from '@tsq/protocol/calls'
 
 import { withOptionNames } from './arguments/option-names.ts'
 import { AttemptLimit } from './attempt-limit.ts'
@@ -90,7 +91,7 @@ export class QueueConnector {
     onError: (error) => this.#state !== 'closed' && this.#events.onError(error),
     onWarning: (text) => this.warn(text),
   })
-  readonly #options: QueueOptions
+  readonly #options: PlainTimes<QueueOptions>
   readonly #events: ConnectorEvents
   readonly #bus: BusRole | undefined
   readonly #waits: Waits
@@ -111,7 +112,12 @@ export class QueueConnector {
   #problem: Error | undefined
   #attempt: Promise<unknown> = Promise.resolve()
 
-  constructor(topic: string, options: QueueOptions, events: ConnectorEvents, bus?: BusRole) {
+  constructor(
+    topic: string,
+    options: PlainTimes<QueueOptions>,
+    events: ConnectorEvents,
+    bus?: BusRole,
+  ) {
     const { connection, timeoutMs = DEFAULT_TIMEOUT_MS } = options
     this.channel = options.channel ?? DEFAULT_CHANNEL
     this.broker = isEmbedded(connection) ? connection : undefined

@@ -13,7 +13,7 @@ import { ChildIsPending, readChildren } from './children.ts'
 import type { QueueConnector } from './connector.ts'
 import { refuse } from './options.ts'
 import { reportText } from './reports.ts'
-import type { Duration, EndedChild, Job } from './types.ts'
+import type { Delay, EndedChild, Job } from './types.ts'
 
 /**
  * A job that holds its queue comes due this long before the hold ends, so that it is waiting by
@@ -123,14 +123,14 @@ export class MessageJob<Data> implements Job<Data> {
     return checking(JOB_CALLS.deadLetter, (reason) => this.#message.deadLetter(reason))
   }
 
-  get postpone(): (delay: Duration | Date) => void {
+  get postpone(): (delay: Delay) => void {
     return checking(JOB_CALLS.postpone, (delay) => {
       const delayMs = retryAfterMsOf(delay, this.#host.connector.nowMs)
       this.#message.requeue(Math.max(delayMs, MIN_DELAY_MS), { counts: false })
     })
   }
 
-  get holdQueue(): (delay: Duration | Date) => Promise<void> {
+  get holdQueue(): (delay: Delay) => Promise<void> {
     return checking(JOB_CALLS.holdQueue, (delay) => {
       const delayMs = Math.max(holdMsOf(delay, this.#host.connector.nowMs), MIN_DELAY_MS)
       // First, or the slot that the requeue frees would get another job.

@@ -1,5 +1,6 @@
 // The option `keepDead`.
 
+import type { SettingsChange } from '@tsq/admin/api'
 import { parseDuration } from '@tsq/protocol'
 import { isOptions } from '@tsq/protocol/calls'
 
@@ -21,7 +22,7 @@ export function keepDeadProblems({ keepDead, settings }: Options): string[] {
 }
 
 /** The option states both limits, so one that it omits is withdrawn. */
-export function keepDeadSettings({ keepDead }: Options): Record<string, string | number | null> {
+export function keepDeadSettings({ keepDead }: Options): SettingsChange {
   if (keepDead === undefined) return {}
   const count = keepDead?.count ?? null
   return { max_dead: count === 0 ? 'none' : count, keep_dead_for: keepDead?.for ?? null }

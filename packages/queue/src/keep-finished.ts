@@ -1,10 +1,11 @@
 // The option `keepFinished`.
 
 import { isObject, parseDuration } from '@tsq/protocol'
+import type { PlainTimes } from '@tsq/protocol/calls'
 
 import type { QueueOptions } from './types.ts'
 
-type Options = Pick<QueueOptions, 'keepFinished' | 'settings'>
+type Options = PlainTimes<Pick<QueueOptions, 'keepFinished' | 'settings'>>
 
 export function keepFinishedProblems({ keepFinished, settings }: Options): string[] {
   if (keepFinished === undefined) return []
@@ -31,6 +32,6 @@ export function keepFinishedSettings({ keepFinished }: Options): Record<string, 
   if (keepFinished === undefined) return {}
   if (keepFinished === null || typeof keepFinished === 'string')
     return { keep_finished: keepFinished }
-  const limits = [keepFinished.for, keepFinished.count]
+  const limits = [keepFinished.for as string | undefined, keepFinished.count]
   return { keep_finished: limits.filter((limit) => limit !== undefined).join() }
 }

@@ -12,15 +12,15 @@ import {
   dueHeaders,
   SKIP_HEADER,
 } from '@tsq/protocol'
-import { isOptions, kindOf } from '@tsq/protocol/calls'
+import { isOptions, kindOf, plainTime } from '@tsq/protocol/calls'
 
 import { CHILD_ADVICE } from './arguments/advice.ts'
-import { delayMsOf } from './arguments/delay.ts'
+import { delayMsOf, plainDelay } from './arguments/delay.ts'
 import { warnOfMissingPart } from './arguments/likely-mistakes.ts'
 import { RUN_TIME_SYNTAX, runTimeOf } from './arguments/run-time.ts'
 import type { QueueConnector } from './connector.ts'
 import type { OnDemandSetting } from './on-demand-settings.ts'
-import { checkNames, checkText, jsonOf, refuse } from './options.ts'
+import { checkNames, checkText, invalidArgument, jsonOf, refuse } from './options.ts'
 import { RETRY_SYNTAX, retryOf, warnOfRetryAsCount } from './retry.ts'
 import type { ChildOptions, JobOptions } from './types.ts'
 
@@ -124,7 +124,10 @@ function headersOf(
   connector: QueueConnector,
   options: JobOptions,
 ): Record<string, string> | undefined {
-  const { name, delay, priority = 0, attempts, retry, maxRunTime } = options
+  const { name, priority = 0, attempts } = options
+  const delay = plainDelay(options.delay)
+  const retry = plainTime('retry', options.retry, invalidArgument)
+  const maxRunTime = plainTime('maxRunTime', options.maxRunTime, invalidArgument)
   let headers: Record<string, string> | undefined
   if (name !== undefined) {
     checkText('name', name)

@@ -15,8 +15,10 @@ import {
   isOptions,
   jsonText,
   kindOf,
+  type PlainTimes,
   unknownOption,
   warnOnce,
+  withPlainTimes,
 } from '@tsq/protocol/calls'
 
 import { QUEUE_ADVICE, SCHEDULE_ADVICE } from './arguments/advice.ts'
@@ -53,7 +55,12 @@ const OPTIONS = [
 const SCHEDULE_OPTIONS =
   'data name id key priority attempts retry maxRunTime cron zone every missed maxMissed'.split(' ')
 
-type AnyOptions = QueueOptions<unknown, unknown>
+type AnyOptions = PlainTimes<QueueOptions<unknown, unknown>>
+
+/** Converts the values of `Temporal` in the options of a queue or a bus. @throws {OptionError} */
+export function plainOptions<T>(options: T): PlainTimes<T> {
+  return withPlainTimes(options, (text) => new OptionError([text]))
+}
 
 /** @throws {OptionError} with every problem in the queue's name and options. */
 export function checkOptions(name: string, options: AnyOptions): void {
@@ -256,7 +263,11 @@ export async function declarationOf(
   const schedules: Record<string, Record<string, unknown>> = {}
   for (const [name, schedule] of Object.entries(options.schedules))
     schedules[`${topic}.${name}`] = {
-      ...(await fieldsOf(topic, schedule, schemaFor(options, schedule.name))),
+      ...(await fieldsOf(
+        topic,
+        schedule as PlainTimes<QueueSchedule>,
+        schemaFor(options, schedule.name),
+      )),
     }
   const defaults = { ...usual, ...settingsNeededBy(Object.values(options.schedules)) }
   return { settings, defaults, schedules, version }
@@ -265,7 +276,7 @@ export async function declarationOf(
 /** A schedule as nsqd takes it. @throws {ValidationError} if its data does not match the schema. */
 export async function fieldsOf(
   topic: string,
-  schedule: QueueSchedule,
+  schedule: PlainTimes<QueueSchedule>,
   schema: ReturnType<typeof schemaFor>,
 ): Promise<ScheduleFields> {
   const { data, name, priority, attempts, retry, every, maxMissed, maxRunTime, ...rest } = schedule

@@ -7,13 +7,22 @@ import { encodeJson, QueueFullError } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
 import { type JobWrite, type OutboxClient, OutboxJobs, type OutboxTransaction } from '@tsq/outbox'
 import { type JobAnswer, parseExactJson } from '@tsq/protocol'
-import { ClosedAtOnce, guard, isOptions, kindOf, unboundText, checkCall } from '@tsq/protocol/calls'
+import {
+  checkCall,
+  ClosedAtOnce,
+  guard,
+  isOptions,
+  kindOf,
+  type PlainTimes,
+  unboundText,
+  withPlainTimes,
+} from '@tsq/protocol/calls'
 
 import { addJob, addJobs } from './adding.ts'
 import { ADD, checkAddArguments } from './arguments/add.ts'
 import { JOB_ADVICE, WORK_ADVICE } from './arguments/advice.ts'
 import { NEW_QUEUE, QUEUE_API } from './arguments/api.ts'
-import { holdMsOf, timeoutMsOf } from './arguments/delay.ts'
+import { holdMsOf, plainDelay, timeoutMsOf } from './arguments/delay.ts'
 import { IdleListenerWatch } from './arguments/idle-listener.ts'
 import {
   EXPLAINED_OBJECTS,
@@ -50,7 +59,7 @@ import {
   withChildren,
 } from './new-job.ts'
 import { OpenCalls } from './open-calls.ts'
-import { checkNames, checkOptions, checkText, refuse } from './options.ts'
+import { checkNames, checkOptions, checkText, plainOptions, refuse } from './options.ts'
 import { jobsBehindRows } from './outbox-order.ts'
 import { OwnRunTimeCheck } from './own-run-time.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
@@ -96,7 +105,7 @@ import type {
   CancelOptions,
   CancelResult,
   CheckedQueueOptions,
-  Duration,
+  Delay,
   FoundJob,
   Job,
   JobCounts,
@@ -139,7 +148,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
   }
 
   readonly name: string
-  readonly #options: QueueOptions<Input, Output, Result>
+  readonly #options: PlainTimes<QueueOptions<Input, Output, Result>>
   readonly #connector: QueueConnector
   readonly #outbox: OutboxJobs | undefined
   readonly #workers = new Set<Worker<Output>>()
@@ -177,21 +186,22 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
    */
   constructor(name: string, options: CheckedQueueOptions<Input, Output, Result> = {}) {
     super()
-    checkOptions(name, options)
+    const plain = plainOptions(options)
+    checkOptions(name, plain)
     checkCall(NEW_QUEUE, arguments, QUEUE_API.invalid)
     const { outbox, tracing } = options
     this.name = name
-    this.#options = options
+    this.#options = plain
     this.#events = new QueueReporter(this, `queue ${name}`)
     const query: OutboxClient['query'] = (text, values) =>
       this.#connector.limited(outbox!.db.query(text, values), POOL_IS_BUSY)
     this.#outbox = outbox && new OutboxJobs(name, { query }, outbox.table, tracing)
-    this.#connector = new QueueConnector(name, options, {
+    this.#connector = new QueueConnector(name, plain, {
       onError: (error) => this.#onError(error),
       onWarning: (text) => void this.#events.report(text, 'warning', text),
     })
-    this.#keyUse = new KeyUseCheck(this.#connector, name, options)
-    this.#schedules = new ScheduleCalls(this.#connector, options, this.#keyUse)
+    this.#keyUse = new KeyUseCheck(this.#connector, name, plain)
+    this.#schedules = new ScheduleCalls(this.#connector, plain, this.#keyUse)
     const renews = options.schedules !== undefined && this.#connector.broker === undefined
     this.#renewal = renews ? new ScheduleRenewal(this.#connector) : undefined
     this.#drains = new DrainWatcher()
@@ -561,8 +571,9 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
    * @throws {ValidationError} if the data does not match the schema.
    */
   async schedule(id: string, options: QueueSchedule<Input>): Promise<ScheduleResult> {
-    this.#schedules.check(id, options)
-    return this.#inOrder('request', [`schedule ${id}`], () => this.#schedules.set(id, options))
+    const plain = withPlainTimes(options, QUEUE_API.invalid)
+    this.#schedules.check(id, plain)
+    return this.#inOrder('request', [`schedule ${id}`], () => this.#schedules.set(id, plain))
   }
 
   /**
@@ -631,10 +642,10 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
    * longer stays in effect, and `null` ends any hold but an operator's. The delay may be the text of
    * a `Retry-After` header. Rejects if a node stays unreachable, though the others keep the hold.
    */
-  async hold(delay: Duration | Date | null): Promise<void> {
+  async hold(delay: Delay | null): Promise<void> {
     const { nowMs } = this.#connector
     const untilMs = delay === null ? null : Math.ceil(nowMs) + holdMsOf(delay, nowMs)
-    await this.#hold(untilMs, delay !== null && !(delay instanceof Date), true)
+    await this.#hold(untilMs, delay !== null && !(plainDelay(delay) instanceof Date), true)
   }
 
   async #hold(untilMs: number | null, isDuration: boolean, needsAll: boolean): Promise<void> {

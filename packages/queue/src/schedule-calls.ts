@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto'
 
 import { MAX_SCHEDULE_ID_BYTES, type ScheduleView } from '@tsq/protocol'
-import { isOptions, kindOf } from '@tsq/protocol/calls'
+import { isOptions, kindOf, type PlainTimes } from '@tsq/protocol/calls'
 
 import { LIST_SCHEDULES_ADVICE } from './arguments/advice.ts'
 import type { KeyUseCheck } from './arguments/key-use.ts'
@@ -45,7 +45,7 @@ export class ScheduleCalls {
   }
 
   /** @throws {ArgumentError} */
-  check(id: string, schedule: QueueSchedule): void {
+  check(id: string, schedule: PlainTimes<QueueSchedule>): void {
     checkScheduleId(id)
     warnOfMissingPart('id', id)
     if (!isOptions(schedule))
@@ -61,7 +61,7 @@ export class ScheduleCalls {
     warnOfRetryAsCount(schedule.retry, schedule.attempts)
   }
 
-  async set(id: string, schedule: QueueSchedule): Promise<ScheduleResult> {
+  async set(id: string, schedule: PlainTimes<QueueSchedule>): Promise<ScheduleResult> {
     const connector = this.#connector
     const definition = await fieldsOf(
       connector.topic,

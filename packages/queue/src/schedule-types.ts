@@ -1,5 +1,7 @@
 // The public types for the schedules that a queue stores.
 
+import type { PlainTimes } from '@tsq/protocol/calls'
+
 import type { QueueSchedule } from './types.ts'
 
 /** `unchanged` means that the queue has this schedule already, with the same options. */
@@ -9,7 +11,7 @@ export type UnscheduleResult = 'removed' | 'not_found'
 export interface FoundSchedule<Input = unknown> {
   readonly id: string
   /** As `schedule()` takes them. */
-  readonly options: QueueSchedule<Input>
+  readonly options: PlainTimes<Omit<QueueSchedule, 'data'>> & { readonly data: Input }
   /** The next due time. It is in the past while a run is late, and undefined if there is none. */
   readonly next: Date | undefined
   /** The last due time that has added a job. */

@@ -5,12 +5,16 @@ import type { ConnectionOptions as TlsOptions } from 'node:tls'
 import type { Message, Schema, Tracing } from '@tsq/client'
 import type { ScheduleDefinition, SettingsChange } from '@tsq/admin/api'
 import type { OutboxClient, OutboxTransaction } from '@tsq/outbox'
+import type { TemporalDuration, TemporalInstant } from '@tsq/protocol/calls'
 
 import type { QueueSettings } from './arguments/settings.ts'
 import type { EmbeddedBroker } from './embedded-broker.ts'
 
-/** Milliseconds, or text such as `90s` or `14d`. */
-export type Duration = number | string
+/** Milliseconds, text such as `90s` or `14d`, or a `Temporal.Duration`. */
+export type Duration = number | string | TemporalDuration
+
+/** How long to wait, or until when. */
+export type Delay = Duration | Date | TemporalInstant
 
 /**
  * Where a queue's servers are. An address is the HTTP address of an nsqlookupd, of an nsqd that
@@ -97,7 +101,7 @@ export interface QueueOptions<Input = unknown, Output = Input, Result = unknown>
    * Keeps a record of each job that was finished, cancelled or replaced, or has expired, for `find()`
    * and `list()`. A duration such as `7d` counts from the job's end. By default none is kept.
    */
-  readonly keepFinished?: string | KeepFinished | null | undefined
+  readonly keepFinished?: string | TemporalDuration | KeepFinished | null | undefined
   /**
    * Stores what each handler returns, as JSON of up to 1 MiB, for `result()`, `find()` and `list()`. A
    * result lives in its job's record, which is kept for a day unless `keepFinished` says otherwise.
@@ -128,13 +132,13 @@ export interface QueueOptions<Input = unknown, Output = Input, Result = unknown>
       }
     | undefined
   /** How long a call waits for an nsqd that is down; 30 s by default. */
-  readonly timeoutMs?: number | undefined
+  readonly timeoutMs?: number | TemporalDuration | undefined
   /**
    * How long `close()` waits for running jobs before it aborts their signals and gives them to
    * other workers. By default it waits 30 s, and a longer job then continues until it ends or the
    * process exits.
    */
-  readonly closeTimeoutMs?: number | undefined
+  readonly closeTimeoutMs?: number | TemporalDuration | undefined
   /**
    * Whether a running job outlasts a lost connection, a restart of nsqd and a handover, and fails at
    * `max_run_time`; true by default.
@@ -159,7 +163,7 @@ export interface KeepFinished {
   /** The most that each nsqd or partition keeps, up to 10 million. The oldest go first. */
   readonly count?: number | undefined
   /** A duration with a unit, such as `7d`. */
-  readonly for?: string | undefined
+  readonly for?: string | TemporalDuration | undefined
 }
 
 /** How many dead jobs are kept, and for how long. */
@@ -167,7 +171,7 @@ export interface KeepDead {
   /** The most that each nsqd or partition keeps; 0 keeps none. The oldest go first. */
   readonly count?: number | undefined
   /** A duration with a unit, such as `7d`. */
-  readonly for?: string | undefined
+  readonly for?: string | TemporalDuration | undefined
 }
 
 export interface JobOptions<Child = ChildOptions> {
@@ -187,7 +191,7 @@ export interface JobOptions<Child = ChildOptions> {
    */
   readonly reuseId?: boolean | undefined
   /** How long the job waits before it may run, or the time at which it may. */
-  readonly delay?: Duration | Date | undefined
+  readonly delay?: Delay | undefined
   /**
    * Jobs with a lower number start first; 0 by default. An integer from -2,097,152 to 2,097,152.
    * `fairBy` applies among equal priorities, and `orderBy` still keeps each key in order.
@@ -383,13 +387,13 @@ export interface Job<Data = unknown> {
    * Runs the job again later, without counting this attempt. Takes the delays of {@link holdQueue}.
    * With 0, or a time that has passed, the job is due at once.
    */
-  readonly postpone: (delay: Duration | Date) => void
+  postpone(this: void, delay: Delay): void
   /**
    * Postpones the job, and starts no job of the queue for as long, on any worker. The delay may be
    * the text of a `Retry-After` header, so `'120'` means seconds whereas `120` means milliseconds.
    * Resolves when nsqd has the hold; a failure is emitted as `error`.
    */
-  readonly holdQueue: (delay: Duration | Date) => Promise<void>
+  holdQueue(this: void, delay: Delay): Promise<void>
   /**
    * Reports any JSON value of up to 4 KiB to `watch()` and `find()`. Only the latest value counts, so it
    * may be called in a tight loop. It does not wait for nsqd, but lets the event loop run now and then. It

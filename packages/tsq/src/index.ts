@@ -62,6 +62,7 @@ export type {
   Tracing,
   TypedTopic,
 } from '@tsq/client'
+export type { TemporalDuration, TemporalInstant } from '@tsq/protocol/calls'
 export { openBroker } from './open-broker.ts'
 export type {
   DurableOptions,

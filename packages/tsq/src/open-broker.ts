@@ -1,46 +1,57 @@
-import { checkCall, isOptions } from '@tsq/protocol/calls'
+import {
+  checkCall,
+  isOptions,
+  type TemporalDuration,
+  type TemporalInstant,
+  withPlainTimes,
+} from '@tsq/protocol/calls'
 import type { EmbeddedBroker } from '@tsq/queue'
 
 type NumericOption =
-  | 'shutdownGraceMs'
   | 'maxBytesPerFile'
   | 'diskReserve'
   | 'syncEvery'
-  | 'syncTimeoutMs'
   | 'tailBytesPerTopic'
   | 'tailBytes'
   | 'maxOpenFiles'
   | 'memQueueSize'
   | 'maxEphemeralBytes'
   | 'maxDeferred'
-  | 'maxHeartbeatIntervalMs'
   | 'maxRdyCount'
   | 'maxOutputBufferSize'
-  | 'maxOutputBufferTimeoutMs'
-  | 'minOutputBufferTimeoutMs'
-  | 'outputBufferTimeoutMs'
   | 'connectionBytes'
   | 'maxChannelConsumers'
   | 'nodeId'
+
+type DurationOption =
+  | 'shutdownGraceMs'
+  | 'syncTimeoutMs'
+  | 'maxHeartbeatIntervalMs'
+  | 'maxOutputBufferTimeoutMs'
+  | 'minOutputBufferTimeoutMs'
+  | 'outputBufferTimeoutMs'
   | 'e2eLatencyWindowMs'
 
 /**
  * The broker's limits. Each has the meaning of nsqd's option with the same name; see nsqd's manual.
  */
-interface BrokerLimits extends Readonly<Partial<Record<NumericOption, number>>> {
+interface BrokerLimits
+  extends
+    Readonly<Partial<Record<NumericOption, number>>>,
+    Readonly<Partial<Record<DurationOption, number | TemporalDuration>>> {
   /**
    * When a publish is acknowledged: when its message is in memory, written to the operating system, or synced to
    * the disk. With a data path, 'fsync' by default.
    */
   readonly ackAfter?: 'memory' | 'write' | 'fsync'
   /** How long a consumer may take before its message is delivered again; 60 s by default. */
-  readonly msgTimeoutMs?: number
+  readonly msgTimeoutMs?: number | TemporalDuration
   /** How long touching can keep a message in flight; 15 minutes by default. */
-  readonly maxMsgTimeoutMs?: number
+  readonly maxMsgTimeoutMs?: number | TemporalDuration
   /** Longest delay of a requeued message; an hour by default. */
-  readonly maxReqTimeoutMs?: number
+  readonly maxReqTimeoutMs?: number | TemporalDuration
   /** Longest delay of a deferred publish; `maxReqTimeoutMs` by default. */
-  readonly maxDeferTimeoutMs?: number
+  readonly maxDeferTimeoutMs?: number | TemporalDuration
   /** Maximum size of a message in bytes; 1 MiB by default. */
   readonly maxMsgSize?: number
   /** Maximum size of a batch in bytes; 5 MiB by default. */
@@ -62,7 +73,7 @@ interface BrokerLimits extends Readonly<Partial<Record<NumericOption, number>>> 
 export interface TopicSettings {
   /** The name of a topic; `*` matches any characters. */
   readonly match: string
-  readonly [setting: string]: string | number | boolean
+  readonly [setting: string]: string | number | boolean | TemporalDuration | TemporalInstant
 }
 
 /** A schedule as in nsqd's configuration file: `{ name: 'nightly', topic: 'reports', cron: '0 2 * * *', body: '{}' }`. */
@@ -78,10 +89,10 @@ export type ScheduleTable = {
   readonly priority?: number
   readonly max_attempts?: number
   readonly retry?: string
-  readonly max_run_time?: string
+  readonly max_run_time?: string | TemporalDuration
   readonly cron?: string
   readonly zone?: string
-  readonly every?: string
+  readonly every?: string | TemporalDuration
   readonly missed?: 'once' | 'skip' | 'all'
   readonly max_missed?: number
 }
@@ -111,8 +122,13 @@ export interface InMemoryBroker extends EmbeddedBroker {
    *
    * @param options `waitMs` limits that wait at each step, in real time. Pass 0 while a test blocks a handler.
    */
-  advance(ms: number, options?: { readonly waitMs?: number | undefined }): Promise<void>
+  advance(
+    ms: number | TemporalDuration,
+    options?: { readonly waitMs?: number | TemporalDuration | undefined },
+  ): Promise<void>
 }
+
+const invalid = (text: string): Error => new TypeError(text)
 
 /**
  * Opens a broker in this process.
@@ -133,15 +149,14 @@ export async function openBroker(
     throw new TypeError(
       "write openBroker({ dataPath: 'folder' }), or openBroker({ inMemory: true })",
     )
-  checkCall(
-    { name: 'openBroker', parameters: ['options'] },
-    arguments,
-    (text) => new TypeError(text),
-  )
+  checkCall({ name: 'openBroker', parameters: ['options'] }, arguments, invalid)
   // Loaded here, so that programs that only use the client load no broker.
   const { openDurable, openInMemory } = await import('@tsq/nsqd/embedded')
   // Programs in plain JavaScript may also give `inMemory: false`, both options, or nothing.
-  const { inMemory, topology, ...others }: Partial<DurableOptions> = { ...options }
+  const { inMemory, topology, ...others } = withPlainTimes<Partial<DurableOptions>>(
+    { ...options },
+    invalid,
+  )
   const open = (): Promise<EmbeddedBroker> =>
     inMemory === true ? openInMemory(others) : openDurable(others)
   if (topology === undefined) return open()

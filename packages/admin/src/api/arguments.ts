@@ -1,11 +1,17 @@
 // Checks arguments at run time: in plain JavaScript, a misspelled `dryRun` must not delete anything.
 
 import { isValidName, parseTime } from '@tsq/protocol'
-import { isOptions, kindOf, unknownOption } from '@tsq/protocol/calls'
+import {
+  isOptions,
+  kindOf,
+  type PlainTimes,
+  unknownOption,
+  withPlainTimes,
+} from '@tsq/protocol/calls'
 import { LOOKUPD_HTTP } from '@tsq/protocol/values'
 
 import { httpAddressesOf, isAddresses } from './addresses.ts'
-import { OPTION_ADVICE } from './admin-api.ts'
+import { ADMIN_API, OPTION_ADVICE } from './admin-api.ts'
 import { AdminError } from './error.ts'
 import type { AdminResult } from './types.ts'
 import type { AdminBroker, AdminOptions, Position } from './types.ts'
@@ -126,10 +132,15 @@ export function invalid(message: string, result?: AdminResult): never {
   throw new AdminError('INVALID_ARGUMENT', message, result)
 }
 
+/** Converts the values of `Temporal` among options or named arguments. */
+export function plain<T>(given: T): PlainTimes<T> {
+  return withPlainTimes(given, ADMIN_API.invalid)
+}
+
 /** Checks required arguments, and `options` against the list of those allowed. */
 export function checkArguments(given: Arguments, allowed: readonly ArgumentName[] = []): void {
-  for (const name of Object.keys(given) as ArgumentName[]) check(name, given[name])
-  for (const [name, value] of Object.entries(given.options ?? {})) {
+  for (const [name, value] of Object.entries(plain(given))) check(name as ArgumentName, value)
+  for (const [name, value] of Object.entries(plain(given.options ?? {}))) {
     if (value === undefined) continue
     const known = allowed.find((one) => one === name)
     if (known === undefined)
@@ -174,7 +185,8 @@ export function serversOf({ lookupd, nsqd }: AdminOptions): Servers | AdminBroke
 }
 
 /** Converts times to UTC, so that nodes in different time zones agree. */
-export function formatPosition(position: Position): string {
+export function formatPosition(given: Position): string {
+  const { position } = plain({ position: given })
   if (position instanceof Date) return position.toISOString()
   const ms = /^\s*\d{4}-/.test(position) ? parseTime(position) : undefined
   return ms === undefined ? position : new Date(ms).toISOString()

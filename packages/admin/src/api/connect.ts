@@ -8,7 +8,7 @@ import { localCluster } from '../local-cluster.ts'
 import { type Json, objectIn } from '../shapes.ts'
 import { SourceError } from '../http/upstream-error.ts'
 import type { Getter } from '../survey.ts'
-import type { Servers } from './arguments.ts'
+import { plain, type Servers } from './arguments.ts'
 import { ClusterAccess } from './cluster/cluster-access.ts'
 import { discover } from './discover.ts'
 import type { AdminRequest, Transport } from './transport.ts'
@@ -18,8 +18,9 @@ const REQUEST_TIMEOUT_MS = 10_000
 
 export async function connect(
   servers: Servers | AdminBroker | undefined,
-  { authSecret = '', tls, requestTimeoutMs }: AdminOptions,
+  options: AdminOptions,
 ): Promise<Transport> {
+  const { authSecret = '', tls, requestTimeoutMs } = plain(options)
   if (servers !== undefined && 'request' in servers) return embeddedTransport(servers)
   const api = new Api({
     lookupds: servers?.lookupds,

@@ -1,3 +1,5 @@
+import type { TemporalDuration } from '@tsq/protocol/calls'
+
 import type { FinishedRecord, Position, SettingsChange } from './types.ts'
 
 /** What an application needs of its channel. */
@@ -18,7 +20,7 @@ export interface Declaration {
   /** The version of the application; 0 by default. What a higher one has declared is not changed. */
   readonly version?: number | undefined
   /** The time left until `settings.hold_until`, with which nsqd corrects that for a wrong clock. */
-  readonly holdForMs?: number | undefined
+  readonly holdForMs?: number | TemporalDuration | undefined
   /** For a repeat: by node, the `incarnation` that took this declaration earlier. That keeps whichever it has now. */
   readonly appliedOn?: Readonly<Record<string, string>> | undefined
 }
@@ -61,10 +63,10 @@ export interface MessageCounts {
 }
 
 export interface ReplaceOptions {
-  readonly delayMs?: number | undefined
+  readonly delayMs?: number | TemporalDuration | undefined
   /** In a partitioned topic with `order_by`, it must be that of the earlier message. */
   readonly key?: string | undefined
-  readonly ttlMs?: number | undefined
+  readonly ttlMs?: number | TemporalDuration | undefined
   readonly headers?: Readonly<Record<string, unknown>> | undefined
   /** Unique to this replacement. A repeat with the same token within `dedupe_for` changes nothing. */
   readonly token?: string | undefined
@@ -117,7 +119,7 @@ export interface ListMessagesOptions {
   /** The `next` of the previous page, which must have had the same state and filters. */
   readonly after?: string | undefined
   /** Send no further request after this time; 5 s by default. */
-  readonly timeLimitMs?: number | undefined
+  readonly timeLimitMs?: number | TemporalDuration | undefined
 }
 
 /** What a job's handler has reported, and whether it is told to stop. */

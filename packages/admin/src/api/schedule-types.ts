@@ -1,4 +1,6 @@
-// The public types of Admin's schedules. They ship in the `tsq` package, so this file imports nothing.
+// The public types of Admin's schedules. They ship in the `tsq` package, so this file imports only types that ship too.
+
+import type { PlainTimes, TemporalDuration } from '@tsq/protocol/calls'
 
 /** What a schedule publishes, and when. Give `cron` or `every`. */
 export interface ScheduleDefinition {
@@ -18,13 +20,13 @@ export interface ScheduleDefinition {
   /** Replaces the setting `retry` likewise: a range such as `1s..10m`, or `off`. */
   readonly retry?: string | undefined
   /** Replaces the setting `max_run_time` for its messages: a duration from `1s` to `7d`. */
-  readonly maxRunTime?: string | undefined
+  readonly maxRunTime?: string | TemporalDuration | undefined
   /** Five fields, or six with the second first: `0 2 * * *`. */
   readonly cron?: string | undefined
   /** The IANA time zone of `cron`; UTC by default. */
   readonly zone?: string | undefined
   /** An interval in whole seconds, such as `10m`. It is due at its multiples since the Unix epoch. */
-  readonly every?: string | undefined
+  readonly every?: string | TemporalDuration | undefined
   /** Which due times are published after more than a minute of downtime: the latest (`once`, the default), none or all. */
   readonly missed?: 'once' | 'skip' | 'all' | undefined
   /** With `missed: 'all'`, how many of the latest are published: up to 1,000, and 100 by default. */
@@ -32,7 +34,7 @@ export interface ScheduleDefinition {
 }
 
 /** A schedule and its progress. Times are ISO 8601, in UTC. */
-export interface Schedule extends Omit<ScheduleDefinition, 'body'> {
+export interface Schedule extends PlainTimes<Omit<ScheduleDefinition, 'body'>> {
   readonly name: string
   /** Undefined in listings from an nsqd with `--http-auth`. */
   readonly body: string | undefined

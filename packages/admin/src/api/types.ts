@@ -1,6 +1,8 @@
-// The public types of Admin. They ship in the `tsq` package, so this file imports only from Node.
+// The public types of Admin. They ship in the `tsq` package, so this file imports only types that ship too.
 
 import type { ConnectionOptions } from 'node:tls'
+
+import type { TemporalDuration, TemporalInstant } from '@tsq/protocol/calls'
 
 /** A broker from `openBroker()`. */
 export interface AdminBroker {
@@ -44,7 +46,7 @@ export interface AdminOptions {
   /** Certificates for servers that require HTTPS. */
   readonly tls?: ConnectionOptions | undefined
   /** Timeout of each HTTP request. The default is 10 s, and for a change of `partitions` a minute plus its `maxPauseMs` more. */
-  readonly requestTimeoutMs?: number | undefined
+  readonly requestTimeoutMs?: number | TemporalDuration | undefined
   /** Resolve with `ok: false` when nodes fail, instead of rejecting with `INCOMPLETE`. */
   readonly allowPartial?: boolean | undefined
   /**
@@ -166,7 +168,7 @@ export interface TopicSettingsOptions extends ChannelSettingsOptions {
   /** Only check that every nsqd accepts the values. NSQ's nsqd has no settings, and is in `absent`. */
   readonly dryRun?: boolean | undefined
   /** How long a change of `partitions` may pause publishes: 1 s to 1 h, 5 s by default. If you set `requestTimeoutMs`, it must be longer. */
-  readonly maxPauseMs?: number | undefined
+  readonly maxPauseMs?: number | TemporalDuration | undefined
 }
 
 export interface PartitionSummary {
@@ -211,7 +213,9 @@ export interface TopicSummary {
 }
 
 /** New values by setting name, such as `{ retain_for: '7d' }`. `null` removes an override. */
-export type SettingsChange = Readonly<Record<string, string | number | boolean | null>>
+export type SettingsChange = Readonly<
+  Record<string, string | number | boolean | TemporalDuration | TemporalInstant | null>
+>
 
 /** The outcome of a change of settings. */
 export interface SettingsResult extends AdminResult<EffectiveSettings> {
@@ -246,7 +250,7 @@ export interface EffectiveSettings {
 }
 
 /** A position in a topic's log: `'beginning'`, `'end'`, a duration ago (`'2h'`), a time, a message id, a publish id (`'id:order-17'`) or `'channel:name'`. */
-export type Position = string | Date
+export type Position = string | Date | TemporalDuration | TemporalInstant
 
 export interface CreateChannelOptions extends DryRunOptions, ChannelSettingsOptions {
   /** Where the channel starts. With it, the topic must exist and the channel must not. */
@@ -319,7 +323,7 @@ export interface SettleDeadLettersOptions extends DeadLetterFilter, DryRunOption
   /** Maximum number in the whole cluster, taken node by node and oldest first; unlimited by default. */
   readonly limit?: number | undefined
   /** Start no further batch after this time. The rest is reported as `left`. */
-  readonly timeLimitMs?: number | undefined
+  readonly timeLimitMs?: number | TemporalDuration | undefined
 }
 
 export interface DeadLetter {

@@ -10,7 +10,7 @@ import {
   MAX_CALL_TIMEOUT_MS,
 } from '@tsq/protocol'
 
-import { serversOf } from '../api/arguments.ts'
+import { plain, serversOf } from '../api/arguments.ts'
 import { AdminError } from '../api/error.ts'
 import { type Transport, TRANSPORT } from '../api/transport.ts'
 import type { AdminOptions } from '../api/types.ts'
@@ -59,7 +59,7 @@ export class JobCaller {
   #isClosed = false
 
   constructor(options: AdminOptions) {
-    const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
+    const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = plain(options)
     const timeoutMs = Math.max(requestTimeoutMs - REPLY_MARGIN_MS, Math.ceil(requestTimeoutMs / 2))
     this.#options = options
     this.#forAll = `,"timeout_ms":${Math.min(timeoutMs, MAX_CALL_TIMEOUT_MS)}`

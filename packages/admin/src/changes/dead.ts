@@ -1,5 +1,7 @@
 // Returns or drops dead letters.
 
+import type { PlainTimes } from '@tsq/protocol/calls'
+
 import type { Admin } from '../api/admin.ts'
 import type { SettledDeadLetters, SettleDeadLettersOptions, TotalResult } from '../api/types.ts'
 import { findGroup, type LettersOnNode } from './dead-groups.ts'
@@ -14,7 +16,7 @@ type Settled = TotalResult<SettledDeadLetters> & {
   readonly unread?: true
 }
 
-export interface DeadSelection extends Omit<SettleDeadLettersOptions, 'dryRun'> {
+export interface DeadSelection extends PlainTimes<Omit<SettleDeadLettersOptions, 'dryRun'>> {
   /** Only these. */
   readonly letters?: readonly LettersOnNode[] | undefined
   /** Only those whose error has this pattern. Not with ids, `letters` or `why`. */
@@ -31,7 +33,7 @@ export function settlingDead(
   const { subject, dead } = wordsOf(target)
   const { letters, error, ...given } = selection
   // `Admin` refuses a selector that is undefined. The commands and the web UI have checked theirs.
-  const options: Omit<SettleDeadLettersOptions, 'dryRun'> = Object.fromEntries(
+  const options: Omit<DeadSelection, 'letters' | 'error'> = Object.fromEntries(
     Object.entries(given).filter(([, value]) => value !== undefined),
   )
   const settle = (part: SettleDeadLettersOptions): Promise<Settled> =>

@@ -9,6 +9,7 @@ import {
   type JobView,
   parseExactJson,
 } from '@tsq/protocol'
+import type { PlainTimes } from '@tsq/protocol/calls'
 
 import type { Admin } from '../api/admin.ts'
 import { invalid } from '../api/arguments.ts'
@@ -37,7 +38,7 @@ export interface Replacement extends Target {
 export function replacing(
   admin: Admin,
   target: Replacement,
-  options: Omit<ReplaceOptions, 'headers'>,
+  options: PlainTimes<Omit<ReplaceOptions, 'headers'>>,
 ): Change<TotalResult<Replaced>> {
   const { topic, publishId, body } = target
   const name = `${wordsOf(target).item} ${publishId}`

@@ -16,7 +16,10 @@ const inline = (name: string, parameters: Parameter[], hint?: string): { inline:
 })
 
 /** A computed delay may be NaN, which gets the default delay and is reported. */
-const DELAY: Rule = [RULES.milliseconds[0], (value) => typeof value === 'number']
+const DELAY: Rule = [
+  RULES.milliseconds[0],
+  (value) => Number.isNaN(value) || RULES.milliseconds[1](value),
+]
 const REQUEUE_OPTIONS = optionsOf(
   { backoff: RULES.boolean, counts: RULES.boolean },
   { 'delay delayMs': 'the delay comes first, in milliseconds' },

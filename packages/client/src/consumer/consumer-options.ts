@@ -1,6 +1,7 @@
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import { isObject } from '@tsq/protocol'
+import type { TemporalDuration } from '@tsq/protocol/calls'
 
 import { CONSUMER_HELP } from '../api/constructors.ts'
 import type { BackoffStrategy } from '../backoff.ts'
@@ -210,7 +211,7 @@ export interface BatchOptions extends RunOptions {
   /** The maximum number of messages in a batch; 100 by default. */
   readonly size?: number | undefined
   /** How long the first message of a batch waits for it to fill; 100 ms by default. */
-  readonly waitMs?: number | undefined
+  readonly waitMs?: number | TemporalDuration | undefined
   /**
    * Whether a failed batch is tried again in parts, to find its bad messages; true by default.
    * Otherwise all its messages are requeued.
@@ -231,7 +232,7 @@ export interface CloseOptions {
 /** @category Consumer */
 export interface ReadyOptions {
   /** How long to wait; 30 s by default. */
-  readonly timeoutMs?: number | undefined
+  readonly timeoutMs?: number | TemporalDuration | undefined
   /** Ends the wait when it is aborted. The consumer stays open. */
   readonly signal?: AbortSignal | undefined
 }

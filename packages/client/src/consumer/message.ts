@@ -10,7 +10,7 @@ import {
   MESSAGE_ID_BYTES,
   parseExactJson,
 } from '@tsq/protocol'
-import { guard, checkCall } from '@tsq/protocol/calls'
+import { checkCall, guard, plainMs, type TemporalDuration } from '@tsq/protocol/calls'
 
 import { MESSAGE_API } from '../api/message-api.ts'
 import { MessageTimeoutError } from '../errors.ts'
@@ -412,9 +412,11 @@ export class Message<Data = unknown> {
    *
    * Source: NSQ TCP protocol V2, REQ.
    */
-  requeue(delayMs = -1, options: RequeueOptions = {}): void {
-    if (arguments.length > 1 || typeof delayMs !== 'number')
+  requeue(delayMs: number | TemporalDuration = -1, options: RequeueOptions = {}): void {
+    if (arguments.length > 1 || typeof delayMs !== 'number') {
       checkCall(CALLS.requeue.inline, arguments, MESSAGE_API.invalid)
+      delayMs = plainMs('delayMs', delayMs, MESSAGE_API.invalid)
+    }
     if (this.hasResponded) return
     const { counts = true, backoff = counts } = options
     if (!counts) this.isPostponed = true

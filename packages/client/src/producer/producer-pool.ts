@@ -1,7 +1,7 @@
 // The public API over a send queue with several nsqd.
 
 import { EventEmitter } from 'node:events'
-import { guard } from '@tsq/protocol/calls'
+import { guard, type TemporalDuration } from '@tsq/protocol/calls'
 import { addressesIn, checkConstructor } from '../api/constructors.ts'
 import { isUsualCall, PRODUCER_API, refusalOf } from '../api/producer-api.ts'
 import type { Body } from '../body.ts'
@@ -175,7 +175,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
   publishDeferred(
     topic: string,
     body: Body,
-    delayMs: number,
+    delayMs: number | TemporalDuration,
     options?: PublishOptions,
   ): Promise<void> {
     const refusal =

@@ -1,7 +1,7 @@
 // The public API over a send queue with one nsqd.
 
 import { EventEmitter } from 'node:events'
-import { guard } from '@tsq/protocol/calls'
+import { guard, type TemporalDuration } from '@tsq/protocol/calls'
 import { addressesIn, checkConstructor } from '../api/constructors.ts'
 import { isUsualCall, PRODUCER_API, SIGNAL_OPTION, refusalOf } from '../api/producer-api.ts'
 import type { Body } from '../body.ts'
@@ -161,7 +161,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   publishDeferred(
     topic: string,
     body: Body,
-    delayMs: number,
+    delayMs: number | TemporalDuration,
     options?: PublishOptions,
   ): Promise<void> {
     const refusal =

@@ -12,6 +12,8 @@ import {
   type RoutedOptions,
   warnOfInheritedHeaders,
   checkPublishOptions,
+  type PlainOptions,
+  plainOptions,
   type PublishManyOptions,
   type PublishOptions,
 } from './publish-options.ts'
@@ -31,9 +33,10 @@ export class PublishFactory {
   single(
     topic: string,
     body: Body,
-    options: PublishOptions | undefined,
+    given: PublishOptions | undefined,
     wantsReceipt: boolean,
   ): Publish {
+    const options = plainOptions(given)
     const delayMs = options?.delayMs
     const head = delayMs === undefined ? headOf('PUB', topic) : deferredHeadOf(topic, delayMs)
     const plain = new Publish(topic, head, bodyBytes(body, this.#options.maxMessageBytes))
@@ -56,7 +59,7 @@ export class PublishFactory {
     const all: Uint8Array[] = []
     for (const body of bodies as readonly Body[]) all.push(bodyBytes(body, maxMessageBytes))
     const plain = this.#checkedBatch(new Publish(topic, head, all))
-    return this.#addHeaders('MPUB_EXT', plain, options, false)
+    return this.#addHeaders('MPUB_EXT', plain, plainOptions(options), false)
   }
 
   #checkedBatch(publish: Publish): Publish {
@@ -70,7 +73,7 @@ export class PublishFactory {
   #addHeaders(
     verb: ExtendedVerb,
     plain: Publish,
-    options: PublishOptions | undefined,
+    options: PlainOptions | undefined,
     wantsReceipt: boolean,
   ): Publish {
     const { inject, optionalHeaders, tracing, retryUnknown = false } = this.#options

@@ -1,7 +1,7 @@
 import { checkHeaders, encodeHeaders, HeaderError, isFallbackId, SKIP_HEADER } from '@tsq/protocol'
 
 import { ArgumentError } from '../errors.ts'
-import { type PublishOptions, TRACE_HEADERS } from './publish-options.ts'
+import { type PlainOptions, TRACE_HEADERS } from './publish-options.ts'
 
 /** Adds headers to those of a publish. */
 export type Inject = (headers: Record<string, unknown>) => void
@@ -22,7 +22,7 @@ export interface PublishHeaders {
  * @throws {ArgumentError} `ERR_HEADERS`.
  */
 export function headersOf(
-  options: PublishOptions | undefined,
+  options: PlainOptions | undefined,
   inject: Inject | undefined,
   wantsReceipt: boolean,
   isBatch: boolean,
@@ -76,7 +76,7 @@ const BAGGAGE = /^(?:baggage$|uberctx-|ot-baggage-)/i
  * without baggage.
  */
 export function traceContexts(
-  options: (PublishOptions & { readonly [TRACE_HEADERS]?: object }) | undefined,
+  options: (PlainOptions & { readonly [TRACE_HEADERS]?: object }) | undefined,
 ): Record<string, unknown>[] {
   const all = Object.entries(options?.[TRACE_HEADERS] ?? {}).filter(
     ([name, value]) => /^[\w-]+$/.test(name) && typeof value === 'string',

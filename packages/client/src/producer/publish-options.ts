@@ -1,4 +1,12 @@
-import { type Advice, isOptions, kindOf, unknownOption } from '@tsq/protocol/calls'
+import {
+  type Advice,
+  isOptions,
+  kindOf,
+  type PlainTimes,
+  type TemporalDuration,
+  unknownOption,
+  withPlainTimes,
+} from '@tsq/protocol/calls'
 
 import { invalidArgument } from '../api/constructors.ts'
 
@@ -31,9 +39,9 @@ export interface PublishOptions {
   /** Makes a message whose id is taken a duplicate, even if its content differs. It needs an id. */
   readonly skipIfTaken?: boolean | undefined
   /** The message's time to live, in ms. nsqd does not deliver it once that has passed. */
-  readonly ttlMs?: number | undefined
+  readonly ttlMs?: number | TemporalDuration | undefined
   /** Minimum delay before the message is delivered, as with {@link Producer.publishDeferred}. */
-  readonly delayMs?: number | undefined
+  readonly delayMs?: number | TemporalDuration | undefined
   /** Metadata delivered with the body to consumers that request headers. */
   readonly headers?: MessageHeaders | undefined
 }
@@ -60,7 +68,8 @@ export const TRACE_HEADERS = Symbol('trace headers')
  */
 export const ROUTING_KEY = Symbol.for('tsq.routingKey')
 
-export type RoutedOptions = PublishOptions & { readonly [ROUTING_KEY]?: string | undefined }
+export type PlainOptions = PlainTimes<PublishOptions>
+export type RoutedOptions = PlainOptions & { readonly [ROUTING_KEY]?: string | undefined }
 
 const KNOWN: Readonly<Record<keyof PublishOptions, true>> = {
   signal: true,
@@ -83,6 +92,14 @@ const ADVICE: Advice = {
   'priority attempts retry': 'use a Queue, whose jobs have such options',
   'timeout timeoutMs': 'write signal: AbortSignal.timeout(ms)',
   ids: 'write id for one message',
+}
+
+/** Hot: it allocates nothing unless a time is an object. @throws {ArgumentError} `ERR_ARGUMENT` */
+export function plainOptions(options: PublishOptions | undefined): PlainOptions | undefined {
+  const hasObject = typeof options?.delayMs === 'object' || typeof options?.ttlMs === 'object'
+  return hasObject
+    ? withPlainTimes(options, invalidArgument)
+    : (options as PlainOptions | undefined)
 }
 
 /** @throws {ArgumentError} `ERR_ARGUMENT` for an option that the publish would ignore. */

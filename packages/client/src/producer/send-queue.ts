@@ -5,6 +5,7 @@
 //              └──── unread, or retried ────┘
 
 import { asError } from '@tsq/protocol'
+import type { TemporalDuration } from '@tsq/protocol/calls'
 
 import type { Body } from '../body.ts'
 import type { Address } from '../connection/address.ts'
@@ -156,7 +157,7 @@ export class SendQueue implements LinkHost {
   publishDeferred(
     topic: string,
     body: Body,
-    delayMs: number,
+    delayMs: number | TemporalDuration,
     options: PublishOptions | undefined,
   ): Promise<void> {
     if (options?.delayMs !== undefined && options.delayMs !== delayMs) {

@@ -14,7 +14,7 @@ import {
   StartupError,
   withDefaults,
 } from '@tsq/daemon'
-import { guard, optionsOf, RULES } from '@tsq/protocol/calls'
+import { guard, optionsOf, plainMs, RULES, type TemporalDuration } from '@tsq/protocol/calls'
 
 import { jobSettingsOn } from '../declare/job-settings.ts'
 import { Watchers } from '../jobs/watching/watchers.ts'
@@ -205,7 +205,6 @@ export class InMemoryBroker extends EmbeddedBroker {
     guard<InMemoryBroker, EmbeddedBroker>(this.prototype, {
       name: 'broker',
       methods: { advance: ['ms', optionsOf({ waitMs: RULES.milliseconds })] },
-      rejecting: ['advance'],
       invalid,
     })
   }
@@ -244,8 +243,14 @@ export class InMemoryBroker extends EmbeddedBroker {
    *
    * @throws {RangeError} unless `ms` is a finite number, 0 or more.
    */
-  advance(ms: number, options?: { readonly waitMs?: number | undefined }): Promise<void> {
-    return this.#clock.advance(ms, options?.waitMs)
+  async advance(
+    ms: number | TemporalDuration,
+    options?: { readonly waitMs?: number | TemporalDuration | undefined },
+  ): Promise<void> {
+    await this.#clock.advance(
+      plainMs('ms', ms, invalid),
+      plainMs('waitMs', options?.waitMs, invalid),
+    )
   }
 }
 

@@ -3,6 +3,7 @@
 import { connectionProblems } from '@tsq/admin/api'
 import { type Logger, OptionError } from '@tsq/client'
 import { postgresUrlProblem } from '@tsq/postgres'
+import type { PlainTimes } from '@tsq/protocol/calls'
 
 import { DEFAULT_TABLE, isTableName, TABLE_RULE } from '../names.ts'
 import { Destination } from './destination.ts'
@@ -15,7 +16,7 @@ const OPTIONS =
 const print = (text: string): void => void process.stderr.write(`tsq outbox: ${text}\n`)
 const DEFAULT_LOGGER: Logger = { debug() {}, info() {}, warn: print, error: print }
 
-export async function startInProcess(given: OutboxRelayOptions): Promise<OutboxRelay> {
+export async function startInProcess(given: PlainTimes<OutboxRelayOptions>): Promise<OutboxRelay> {
   const options = settingsOf(given)
   checkServers(given)
   const { logger = DEFAULT_LOGGER } = given
@@ -77,7 +78,7 @@ function handleOf(relay: Relay, closeRest: () => Promise<void>): OutboxRelay {
   }
 }
 
-function settingsOf(given: OutboxRelayOptions): RelaySettings {
+function settingsOf(given: PlainTimes<OutboxRelayOptions>): RelaySettings {
   const unknown = Object.keys(given).find((name) => !OPTIONS.split(', ').includes(name))
   if (unknown !== undefined)
     throw new TypeError(`unknown option "${unknown}"; the options are ${OPTIONS}`)

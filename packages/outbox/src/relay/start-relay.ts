@@ -1,6 +1,8 @@
-import { isOptions, kindOf, checkCall } from '@tsq/protocol/calls'
+import { checkCall, isOptions, kindOf, withPlainTimes } from '@tsq/protocol/calls'
 
 import type { OutboxRelay, OutboxRelayOptions } from './types.ts'
+
+const invalid = (text: string): Error => new TypeError(text)
 
 /**
  * Runs the relay of `tsq outbox relay` in this process. Every instance of an application may start one.
@@ -19,12 +21,8 @@ export async function startOutboxRelay(options: OutboxRelayOptions): Promise<Out
     throw new TypeError('logger must have the methods debug, info, warn and error, as console does')
   if (producer !== undefined && !isOptions(producer))
     throw new TypeError(`the option producer must be an object, not ${kindOf(producer)}`)
-  checkCall(
-    { name: 'startOutboxRelay', parameters: ['options'] },
-    arguments,
-    (text) => new TypeError(text),
-  )
+  checkCall({ name: 'startOutboxRelay', parameters: ['options'] }, arguments, invalid)
   // Loaded here, so that programs that only publish load no driver.
   const { startInProcess } = await import('./in-process.ts')
-  return startInProcess(options)
+  return startInProcess(withPlainTimes(options, invalid))
 }

@@ -2,6 +2,7 @@ import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import type { EmbeddedNsqd, Logger, ProducerPoolOptions } from '@tsq/client'
 import type { AdminBroker } from '@tsq/admin/api'
+import type { TemporalDuration } from '@tsq/protocol/calls'
 
 /** What `openBroker` returns. */
 export interface EmbeddedBroker extends EmbeddedNsqd, AdminBroker, AsyncDisposable {
@@ -34,7 +35,7 @@ export interface OutboxRelayOptions {
   /** The HTTP address of each `nsqd`, to check that topics deduplicate and to find the node of a job. */
   readonly nsqdHttp?: string | URL | readonly (string | URL)[] | undefined
   /** How often to look for new rows while the outbox is empty; 100 by default. */
-  readonly pollIntervalMs?: number | undefined
+  readonly pollIntervalMs?: number | TemporalDuration | undefined
   /** Larger rows are set aside; 1 MiB by default. It should equal nsqd's limit. */
   readonly maxMessageBytes?: number | undefined
   /** Options of the connections to nsqd. */

@@ -21,4 +21,12 @@ export {
   unboundText,
   warnOfArguments,
 } from './signature.ts'
+export {
+  plainMs,
+  plainTime,
+  type PlainTimes,
+  type TemporalDuration,
+  type TemporalInstant,
+  withPlainTimes,
+} from './temporal.ts'
 export { forgetWarnings, kindOf, warnOnce } from './warnings.ts'

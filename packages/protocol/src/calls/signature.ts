@@ -1,6 +1,7 @@
 // Describes a function's parameters, and compares a call with them.
 
 import { type Advice, unknownOption } from './advice.ts'
+import { isTemporal } from './temporal.ts'
 import { kindOf, tagOf, warnOnce } from './warnings.ts'
 
 export type Rule = readonly [expected: string, test: (value: unknown) => boolean]
@@ -27,7 +28,8 @@ export const RULES = {
   function: ['a function', (value) => typeof value === 'function'],
   milliseconds: [
     'a number of milliseconds',
-    (value) => typeof value === 'number' && !Number.isNaN(value),
+    // `plainMs` says what is wrong with a value of `Temporal`.
+    (value) => (typeof value === 'number' && !Number.isNaN(value)) || isTemporal(value),
   ],
   object: ['an object', (value) => isOptions(value)],
   signal: ['an AbortSignal', (value) => (value as AbortSignal | null)?.aborted !== undefined],

@@ -3,9 +3,9 @@
 import { ArgumentError } from '@tsq/client'
 import { MAX_TIMER_MS } from '@tsq/daemon'
 import { parseDuration } from '@tsq/protocol'
-import { warnOnce } from '@tsq/protocol/calls'
+import { plainMs, plainTime, warnOnce } from '@tsq/protocol/calls'
 
-import type { Duration } from '../types.ts'
+import type { Delay, Duration } from '../types.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -15,12 +15,18 @@ const TIMESTAMP_RANGE_MS = 3_650 * DAY_MS
 const HTTP_DATE = /^[A-Z][a-z]+, \d\d?[ -][A-Z][a-z]{2}[ -]\d{2,4} \d\d:\d\d:\d\d GMT$/
 const ASCTIME_DATE = /^[A-Z][a-z]{2} [A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d \d{4}$/
 
+/** Converts a value of `Temporal`, after which only a `Date` is a due time. @throws {ArgumentError} */
+export function plainDelay<T>(delay: T): ReturnType<typeof plainTime<T>> {
+  return plainTime('delay', delay, (text) => new ArgumentError('ERR_DELAY', text))
+}
+
 /**
  * Converts a delay or a due time to whole milliseconds from now. A time in the past gives 0.
  *
  * @throws {ArgumentError}
  */
-export function delayMsOf(delay: Duration | Date, nowMs: number): number {
+export function delayMsOf(given: Delay, nowMs: number): number {
+  const delay = plainDelay(given)
   if (typeof delay === 'number' && isTimestamp(delay, nowMs)) refuseTimestamp(delay, 'ms')
   // Such a Date is in 1970, so the job would run at once. Such a number may be a delay of three weeks.
   if (delay instanceof Date && isUnixSeconds(delay.getTime(), nowMs))
@@ -43,7 +49,7 @@ export function delayMsOf(delay: Duration | Date, nowMs: number): number {
 }
 
 /** As {@link delayMsOf}, and also takes the text of a `Retry-After` header: seconds, or a date. */
-export function retryAfterMsOf(delay: Duration | Date, nowMs: number): number {
+export function retryAfterMsOf(delay: Delay, nowMs: number): number {
   const text = typeof delay === 'string' ? delay.trim() : ''
   if (HTTP_DATE.test(text)) return delayMsOf(new Date(text), nowMs)
   if (ASCTIME_DATE.test(text)) return delayMsOf(new Date(`${text} GMT`), nowMs)
@@ -60,7 +66,8 @@ export function retryAfterMsOf(delay: Duration | Date, nowMs: number): number {
  * As milliseconds that is about three weeks, which is plausible for one job but not for a hold.
  * Whole hours are a duration on any date, or a constant such as 21 days would fail once the Unix time has reached it.
  */
-export function holdMsOf(delay: Duration | Date, nowMs: number): number {
+export function holdMsOf(given: Delay, nowMs: number): number {
+  const delay = plainDelay(given)
   if (
     typeof delay === 'number' &&
     delay % HOUR_MS !== 0 &&
@@ -73,7 +80,8 @@ export function holdMsOf(delay: Duration | Date, nowMs: number): number {
 }
 
 /** Converts the option `timeout` of a wait. Undefined for no limit. @throws {ArgumentError} */
-export function timeoutMsOf(timeout: Duration | undefined): number | undefined {
+export function timeoutMsOf(given: Duration | undefined): number | undefined {
+  const timeout = plainMs('timeout', given, (text) => new ArgumentError('ERR_ARGUMENT', text))
   if (timeout === undefined || timeout === Infinity) return undefined
   const ms = typeof timeout === 'string' ? parseDuration(timeout) : timeout
   if (typeof ms === 'number' && ms > 0 && ms <= MAX_TIMER_MS) return Math.ceil(ms)
@@ -95,10 +103,10 @@ function isTimestamp(ms: number, nowMs: number, rangeMs = TIMESTAMP_RANGE_MS): b
   return ms > TIMESTAMP_RANGE_MS && Math.abs(ms - nowMs) <= rangeMs
 }
 
-function refuseTimestamp(delay: Duration, argument: string): never {
+function refuseTimestamp(delay: number | string, argument: string): never {
   return refuseDelay(delay, `it is a timestamp; pass a time as new Date(${argument})`)
 }
 
-function refuseDelay(delay: Duration | Date, reason: string): never {
+function refuseDelay(delay: number | string | Date, reason: string): never {
   throw new ArgumentError('ERR_DELAY', `invalid delay ${String(delay)}: ${reason}`)
 }

@@ -1,5 +1,7 @@
 // The type of the option `settings`.
 
+import type { SettingsChange } from '@tsq/admin/api'
+
 /** The broker's settings, which this package may not import. A test compares the two lists. */
 export const SETTING_NAMES = [
   'dedupe_by',
@@ -51,5 +53,5 @@ type Spellings<Name extends string> = Name extends `${infer First}_${infer Rest}
 
 /** Settings of a queue's topic and channel, by name. `null` restores a default. */
 export type QueueSettings = {
-  readonly [Name in Spellings<(typeof SETTING_NAMES)[number]>]?: string | number | boolean | null
+  readonly [Name in Spellings<(typeof SETTING_NAMES)[number]>]?: SettingsChange[string]
 }

@@ -9,6 +9,7 @@ import {
   handlerProblem,
   isOptions,
   kindOf,
+  type PlainTimes,
   RULES,
   type Signature,
 } from '@tsq/protocol/calls'
@@ -89,7 +90,7 @@ export const BUS_API = {
 } as const
 
 /** @throws {OptionError} */
-export function checkBusOptions(options: EventBusOptions): void {
+export function checkBusOptions(options: PlainTimes<EventBusOptions>): void {
   if (!isOptions(options)) {
     throw new OptionError([
       `the options must be an object, not ${kindOf(options)}; write new EventBus({ connection: 'host:4151' })`,
@@ -167,7 +168,7 @@ export function checkConsume(
 }
 
 /** @throws {ArgumentError} */
-export function checkBatch({ size = 1, waitMs = 0 }: ConsumeBatchOptions): void {
+export function checkBatch({ size = 1, waitMs = 0 }: PlainTimes<ConsumeBatchOptions>): void {
   if (!Number.isInteger(size) || size < 1 || size > MAX_BATCH_SIZE)
     refuse(`size must be an integer from 1 to ${MAX_BATCH_SIZE}`)
   if (!Number.isInteger(waitMs) || waitMs < 0 || waitMs > MAX_BATCH_WAIT_MS)

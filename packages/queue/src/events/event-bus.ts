@@ -5,13 +5,20 @@ import { EventEmitter } from 'node:events'
 
 import { ClosedError, type Message, QueueFullError, type TypedTopic } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
-import { ClosedAtOnce, guard, checkCall } from '@tsq/protocol/calls'
+import {
+  checkCall,
+  ClosedAtOnce,
+  guard,
+  type PlainTimes,
+  withPlainTimes,
+} from '@tsq/protocol/calls'
 
 import { explainingFirst } from '../arguments/likely-mistakes.ts'
 import { isEmbedded } from '../connection/shared-connection.ts'
 import { CLOSE_STEP_MS, QueueConnector } from '../connector.ts'
 import { DrainWatcher } from '../draining.ts'
 import { OpenCalls } from '../open-calls.ts'
+import { plainOptions } from '../options.ts'
 import { QueueReporter } from '../reporter.ts'
 import type { JobHandler } from '../types.ts'
 import { type BatchSettings, Worker } from '../worker.ts'
@@ -57,7 +64,7 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
     guard<EventBus, EventEmitter>(this.prototype, BUS_API)
   }
 
-  readonly #options: EventBusOptions
+  readonly #options: PlainTimes<EventBusOptions>
   readonly #reporter = new QueueReporter<unknown, Message>(this, 'event bus')
   readonly #events = {
     onError: (error: Error): void => void this.#reporter.report(error.message, 'error', error),
@@ -79,9 +86,9 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
    */
   constructor(options: EventBusOptions = {}) {
     super()
-    checkBusOptions(options)
+    this.#options = plainOptions(options)
+    checkBusOptions(this.#options)
     checkCall(NEW_BUS, arguments, BUS_API.invalid)
-    this.#options = options
     this.#drains = new DrainWatcher()
     const { connection } = options
     this.#releaseClock = (isEmbedded(connection) ? connection.clock : undefined)?.waitFor?.({
@@ -145,8 +152,9 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
   ): EventConsumer {
     if (this.#closing !== undefined) throw closedError()
     checkTopic(topic)
-    checkConsume(channel, handler, options)
-    return this.#start(topic, channel, options, explainingFirst(handler))
+    const plain = withPlainTimes(options, BUS_API.invalid)
+    checkConsume(channel, handler, plain)
+    return this.#start(topic, channel, plain, explainingFirst(handler))
   }
 
   /**
@@ -162,11 +170,12 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
   ): EventConsumer {
     if (this.#closing !== undefined) throw closedError()
     checkTopic(topic)
-    checkConsume(channel, handler, options, 'consumeBatch')
-    checkBatch(options)
-    const { size = DEFAULT_BATCH_SIZE, waitMs } = options
+    const plain = withPlainTimes(options, BUS_API.invalid)
+    checkConsume(channel, handler, plain, 'consumeBatch')
+    checkBatch(plain)
+    const { size = DEFAULT_BATCH_SIZE, waitMs } = plain
     const batch = { size, waitMs, handle: handler }
-    return this.#start(topic, channel, options, (message) => handler([message]), batch)
+    return this.#start(topic, channel, plain, (message) => handler([message]), batch)
   }
 
   #start<Data>(

@@ -5,9 +5,9 @@ import { randomUUID } from 'node:crypto'
 import { type KeyReading, type KeyRules, TopicKeys, valueInBody } from '@tsq/admin/api'
 import { ArgumentError, type Body, type TypedTopic } from '@tsq/client'
 import { dueHeaders, fallbackIdOf, isBeyondOnePointer, parseExactJson } from '@tsq/protocol'
-import { jsonText } from '@tsq/protocol/calls'
+import { jsonText, type PlainTimes } from '@tsq/protocol/calls'
 
-import { delayMsOf } from '../arguments/delay.ts'
+import { delayMsOf, plainDelay } from '../arguments/delay.ts'
 import { ROUTING_KEY } from '../connection/client-symbols.ts'
 import { type Clients, type ConnectorEvents, QueueConnector } from '../connector.ts'
 import { asEventError } from '../taken-ids.ts'
@@ -25,7 +25,7 @@ export class EventPublisher {
   /** Resolves once the servers are known. All calls share it, so that they keep their order. */
   #connecting: Promise<Clients> | undefined
 
-  constructor(options: EventBusOptions, events: ConnectorEvents) {
+  constructor(options: PlainTimes<EventBusOptions>, events: ConnectorEvents) {
     this.connector = new QueueConnector('', options, events, { declaration: undefined })
   }
 
@@ -33,7 +33,7 @@ export class EventPublisher {
     const topic = checkTopic(target)
     checkEventOptions(given)
     const [id, key] = [labelOf('id', given.id), labelOf('key', given.key)]
-    const { delay } = given
+    const delay = plainDelay(given.delay)
     const delayMs = delay === undefined ? 0 : delayMsOf(delay, this.connector.nowMs)
     const due =
       delay instanceof Date ? dueHeaders(delay.getTime(), this.connector.nowMs) : undefined

@@ -1,6 +1,8 @@
+import type { Position } from '@tsq/admin/api'
 import type { Message, MessageHeaders } from '@tsq/client'
+import type { TemporalDuration } from '@tsq/protocol/calls'
 
-import type { Duration, QueueOptions, QueueWorker } from '../types.ts'
+import type { Delay, QueueOptions, QueueWorker } from '../types.ts'
 
 /** The options of an {@link EventBus}. They mean what they do for a `Queue`. */
 export type EventBusOptions = Pick<
@@ -20,7 +22,7 @@ export interface EventOptions {
   /** The key for `order_by`, in place of a key in its body. A topic without `order_by` or `fair_by` refuses it. */
   readonly key?: string | number | undefined
   /** How long the event waits, or when it is due. A delayed event is exempt from its key's order. */
-  readonly delay?: Duration | Date | undefined
+  readonly delay?: Delay | undefined
   /** Metadata for consumers and filters. */
   readonly headers?: MessageHeaders | undefined
 }
@@ -29,7 +31,7 @@ export interface ConsumeOptions {
   /** How many events are handled at once; 1 by default. Events with the same key never are. */
   readonly concurrency?: number | undefined
   /** Where the channel begins if it does not exist yet, such as `'beginning'`, `'2h'` or a message id. */
-  readonly from?: string | Date | undefined
+  readonly from?: Position | undefined
 }
 
 export interface ConsumeBatchOptions extends ConsumeOptions {
@@ -38,7 +40,7 @@ export interface ConsumeBatchOptions extends ConsumeOptions {
   /** The most events in a batch; 100 by default. */
   readonly size?: number | undefined
   /** How long the first event of a batch waits for it to fill; 100 ms by default. */
-  readonly waitMs?: number | undefined
+  readonly waitMs?: number | TemporalDuration | undefined
 }
 
 /** The result of `consume` and `consumeBatch`. */

@@ -4,11 +4,14 @@ import type { ConnectionOptions as TlsOptions, SecureVersion } from 'node:tls'
 
 import type { ConsumerOptions, ProducerOptions } from '@tsq/client'
 import { custom, formatGoDuration, type Option, OptionValueError, readTextFile } from '@tsq/daemon'
+import type { PlainTimes } from '@tsq/protocol/calls'
 
 import { parseBoolean, parseDuration, parseFloat, parseInteger, refuse } from './client-values.ts'
 import { FatalError } from './fatal-error.ts'
 
-type Shared = Omit<Pick<ConsumerOptions, keyof ConsumerOptions & keyof ProducerOptions>, 'nsqd'>
+type Shared = PlainTimes<
+  Omit<Pick<ConsumerOptions, keyof ConsumerOptions & keyof ProducerOptions>, 'nsqd'>
+>
 type ConsumerOnly = Omit<ConsumerOptions, keyof Shared | 'nsqd' | 'lookupd' | 'topic' | 'channel'>
 
 /** The given options, converted to the client library's. */

@@ -1,4 +1,4 @@
-import { checkArguments } from '../arguments.ts'
+import { checkArguments, plain } from '../arguments.ts'
 import type { Declaration, Declared } from '../job-types.ts'
 import { incomplete } from '../operation.ts'
 import { declare, startDeclared } from '../operations/declare.ts'
@@ -46,7 +46,7 @@ export abstract class ChannelMethods extends TopicMethods {
       ['from', 'dryRun', 'settings', 'together', 'discard'],
       (op) => {
         const create = (): ReturnType<typeof createChannel> =>
-          createChannel(op, topic, channel, options)
+          createChannel(op, topic, channel, plain(options))
         return options.from === undefined ? create() : inEveryShard(op, topic, create)
       },
       this[RUNNER].onEachNode(
@@ -71,7 +71,7 @@ export abstract class ChannelMethods extends TopicMethods {
       const started = await this[RUNNER].run(
         given,
         DECLARE_OPTIONS,
-        (op) => startDeclared(op, topic, channel, declaration),
+        (op) => startDeclared(op, topic, channel, plain(declaration)),
         this[RUNNER].onEachNode(topic, 'if reachable'),
       )
       // Even with `allowPartial`: the declaration would create the channel without its position.
@@ -85,7 +85,7 @@ export abstract class ChannelMethods extends TopicMethods {
         DECLARE_OPTIONS,
         (op) => {
           op.warnings.push(...aboutStart)
-          return declare(op, topic, channel, declaration, mayWait)
+          return declare(op, topic, channel, plain(declaration), mayWait)
         },
         this[RUNNER].perNode(undefined),
         // An application declares again when a node returns, but does not repeat a hold.

@@ -1,4 +1,4 @@
-import { invalid } from '../arguments.ts'
+import { invalid, plain } from '../arguments.ts'
 import { hasTakenAll, listDeadLetters, settleDeadLetters } from '../operations/dead-letters.ts'
 import type {
   DeadLetterList,
@@ -63,7 +63,7 @@ export abstract class DeadLetterMethods extends MessageMethods {
       'repeat',
       { topic, channel, options },
       SETTLE_OPTIONS,
-      (op) => settleDeadLetters(op, 'return', topic, channel, checkSelection(options)),
+      (op) => settleDeadLetters(op, 'return', topic, channel, plain(checkSelection(options))),
       this[RUNNER].perNode(topic, options),
       (result) => hasTakenAll(result, options),
     )
@@ -79,7 +79,7 @@ export abstract class DeadLetterMethods extends MessageMethods {
       'alone',
       { topic, channel, options },
       SETTLE_OPTIONS,
-      (op) => settleDeadLetters(op, 'drop', topic, channel, checkSelection(options)),
+      (op) => settleDeadLetters(op, 'drop', topic, channel, plain(checkSelection(options))),
       this[RUNNER].perNode(topic, options),
       (result) => hasTakenAll(result, options),
     )

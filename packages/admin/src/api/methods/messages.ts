@@ -1,4 +1,4 @@
-import type { Arguments } from '../arguments.ts'
+import { type Arguments, plain } from '../arguments.ts'
 import type {
   ListMessagesOptions,
   MessageCounts,
@@ -71,7 +71,7 @@ export abstract class MessageMethods extends SettingsMethods {
       'lists',
       { topic, channel, options },
       PAGE_OPTIONS,
-      (op) => listMessages(op, topic, channel, options),
+      (op) => listMessages(op, topic, channel, plain(options)),
       this[RUNNER].inTotal(topic, true),
     )
   }
@@ -162,7 +162,7 @@ export abstract class MessageMethods extends SettingsMethods {
         'channel',
         'checkDeparted',
       ],
-      (op) => replace(op, topic, publishId, body, options),
+      (op) => replace(op, topic, publishId, body, plain(options)),
       // Only with a token can it be repeated at another node, if the first is draining or cut off.
       { topic, isPerNode: options?.token === undefined },
       ({ result }) =>

@@ -1,3 +1,4 @@
+import { plain } from '../arguments.ts'
 import { drainNode } from '../operations/drain.ts'
 import { forgetNode } from '../operations/forget.ts'
 import { type GrowOptions, type Growth, growTopic } from '../operations/grow.ts'
@@ -24,7 +25,7 @@ export abstract class NodeMethods extends ScheduleMethods {
     return this[RUNNER].run(
       { topic, options },
       ['partitions', 'maxPauseMs', 'dryRun', 'onProgress'],
-      (op) => growTopic(op, topic, options),
+      (op) => growTopic(op, topic, plain(options)),
     )
   }
 

@@ -1,4 +1,4 @@
-import { checkArguments } from '../arguments.ts'
+import { checkArguments, plain } from '../arguments.ts'
 import {
   actOnSchedule,
   deleteSchedule,
@@ -25,7 +25,7 @@ export abstract class ScheduleMethods extends DeadLetterMethods {
         [],
         (op) => {
           checkArguments({ topic: definition.topic })
-          return setSchedule(op, name, definition, mayWait)
+          return setSchedule(op, name, plain(definition), mayWait)
         },
         this[RUNNER].perNode(undefined),
       )

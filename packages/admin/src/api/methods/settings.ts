@@ -1,3 +1,4 @@
+import { plain } from '../arguments.ts'
 import { previewFilter } from '../operations/filters.ts'
 import { previewSettings } from '../operations/preview-settings.ts'
 import { changeSettings, readSettings, trySettings } from '../operations/settings.ts'
@@ -51,8 +52,8 @@ export abstract class SettingsMethods extends ChannelMethods {
       ['maxPauseMs', 'dryRun', 'discard', ...(options?.dryRun ? [] : (['channels'] as const))],
       (op) =>
         options.dryRun
-          ? trySettings(op, settings, topic, options.discard)
-          : changeSettings(op, settings, topic, undefined, options),
+          ? trySettings(op, plain({ settings }).settings, topic, options.discard)
+          : changeSettings(op, plain({ settings }).settings, topic, undefined, plain(options)),
       this[RUNNER].onEachNode(topic, 'if reachable'),
     )
   }
@@ -68,7 +69,7 @@ export abstract class SettingsMethods extends ChannelMethods {
       'provision',
       { topic, channel, settings, options },
       ['discard'],
-      (op) => changeSettings(op, settings, topic, channel, options),
+      (op) => changeSettings(op, plain({ settings }).settings, topic, channel, options),
       this[RUNNER].onEachNode(topic, 'if reachable'),
     )
   }
@@ -86,7 +87,8 @@ export abstract class SettingsMethods extends ChannelMethods {
       'counts',
       { topic, settings, options },
       ['channels'],
-      (op) => previewSettings(op, topic, settings, options.channels ?? {}),
+      (op) =>
+        previewSettings(op, topic, plain({ settings }).settings, plain(options).channels ?? {}),
       this[RUNNER].inTotal(topic),
     )
   }

@@ -1,6 +1,7 @@
 // Lists, returns and drops dead letters.
 
 import { isFallbackId } from '@tsq/protocol'
+import type { PlainTimes } from '@tsq/protocol/calls'
 
 import { whereWarnings } from '@tsq/protocol/values'
 
@@ -71,7 +72,12 @@ export async function settleDeadLetters(
   verb: 'return' | 'drop',
   topic: string,
   channel: string,
-  { limit = Infinity, timeLimitMs = Infinity, dryRun = false, ...filter }: SettleDeadLettersOptions,
+  {
+    limit = Infinity,
+    timeLimitMs = Infinity,
+    dryRun = false,
+    ...filter
+  }: PlainTimes<SettleDeadLettersOptions>,
 ): Promise<TotalResult<SettledDeadLetters>> {
   const { addresses, gaps } = await nodesOf(operation, topic, filter)
   const params = paramsOf(operation, topic, channel, filter)

@@ -2,6 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import type { PlainTimes, TemporalDuration } from '@tsq/protocol/calls'
+
 import { readAs, type TypeOf } from '../../responses/fields.ts'
 import { GROWTH } from '../../responses/growth.ts'
 import { AdminError } from '../error.ts'
@@ -21,7 +23,7 @@ export interface GrowOptions extends DryRunOptions {
    */
   readonly partitions?: number | undefined
   /** How long publishes may wait for ordered channels to drain. The default is 5 s. */
-  readonly maxPauseMs?: number | undefined
+  readonly maxPauseMs?: number | TemporalDuration | undefined
   /** Called every few seconds during the copy. */
   readonly onProgress?: ((growth: Growth) => void) | undefined
 }
@@ -45,7 +47,7 @@ export interface Growth {
 export async function growTopic(
   operation: Operation,
   topic: string,
-  { partitions, maxPauseMs, dryRun = false, onProgress }: GrowOptions,
+  { partitions, maxPauseMs, dryRun = false, onProgress }: PlainTimes<GrowOptions>,
 ): Promise<AdminResult<Growth>> {
   const addresses = await operation.allNodes()
   if (addresses.length === 0) return operation.result([])

@@ -1,5 +1,6 @@
 // Lists a channel's messages in pages, by merging what each log of each node has. See docs/dev/jobs.md#listing-jobs.
 
+import type { PlainTimes } from '@tsq/protocol/calls'
 import { whereWarnings } from '@tsq/protocol/values'
 
 import { readAs, type TypeOf } from '../../responses/fields.ts'
@@ -68,7 +69,7 @@ export async function listMessages(
   operation: Operation,
   topic: string,
   channel: string,
-  options: ListMessagesOptions,
+  options: PlainTimes<ListMessagesOptions>,
 ): Promise<AdminResult & MessagePage> {
   const { state = 'pending', where, limit = 100, maxBytes = 4_096, timeLimitMs = 5_000 } = options
   operation.warnings.push(...whereWarnings(where))

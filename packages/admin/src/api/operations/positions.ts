@@ -320,7 +320,7 @@ function createdIn(json: Json, node: string, channel: string, from: string): Cha
 
 /** Whether a position can only be meant to replace the channel's backlog. Nothing is older than `beginning`. */
 export function asksToSkip(position: Position): boolean {
-  if (position instanceof Date) return false
+  if (typeof position !== 'string') return false
   return position === 'end' || position === 'beginning' || sourceOf(position) !== undefined
 }
 

@@ -1,5 +1,7 @@
 // Replaces a message on the node that has its publish id.
 
+import type { PlainTimes } from '@tsq/protocol/calls'
+
 import { readAs } from '../../responses/fields.ts'
 import { REPLACED } from '../../responses/messages.ts'
 import { homeAmong, locate } from '../../search/index.ts'
@@ -18,7 +20,7 @@ export async function replace(
   topic: string,
   publishId: string,
   body: string | Uint8Array,
-  { delayMs = 0, key, ttlMs, headers, token, afterRun, ifId, channel }: ReplaceOptions,
+  { delayMs = 0, key, ttlMs, headers, token, afterRun, ifId, channel }: PlainTimes<ReplaceOptions>,
 ): Promise<TotalResult<Replaced>> {
   const { node } = await nodeFor(lookup, topic, publishId, key ?? publishId)
   // Once the node is chosen, the result depends on it alone.

@@ -1,4 +1,5 @@
 import { isValidName } from '@tsq/protocol'
+import type { PlainTimes } from '@tsq/protocol/calls'
 import { withLocalZone } from '@tsq/protocol/values'
 
 import { exactText, map, readAs } from '../../responses/fields.ts'
@@ -47,7 +48,7 @@ export async function changeSettings(
   change: SettingsChange,
   topic: string,
   channel?: string,
-  { maxPauseMs, channels, discard = false }: TopicSettingsOptions = {},
+  { maxPauseMs, channels, discard = false }: PlainTimes<TopicSettingsOptions> = {},
 ): Promise<SettingsResult> {
   const body = JSON.stringify({
     ...portableSettings(change),
