@@ -4,15 +4,14 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
-
-const root = path.resolve(import.meta.dirname, '../..')
+import { REPOSITORY } from '@tsq/testing'
 
 test('every test that the compatibility page names exists', () => {
-  const page = readFileSync(path.join(root, 'docs/dev/testing.md'), 'utf8')
+  const page = readFileSync(path.join(REPOSITORY, 'docs/dev/testing.md'), 'utf8')
   const named = [...page.matchAll(/`([\w./-]+\.(?:test\.ts|txt))`/g)].map((match) => match[1]!)
   assert.ok(named.length > 50, `${named.length} tests`)
   const missing = named.filter((name) => {
-    return !existsSync(path.join(root, pathOf(name)))
+    return !existsSync(path.join(REPOSITORY, pathOf(name)))
   })
   assert.deepEqual(missing, [])
 })

@@ -6,8 +6,7 @@ import path from 'node:path'
 import { test } from 'node:test'
 
 import { PACKAGE_FOLDERS } from './workspaces.ts'
-
-const ROOT = path.resolve(import.meta.dirname, '../..')
+import { REPOSITORY } from '@tsq/testing'
 
 interface Rule {
   readonly pattern: RegExp
@@ -67,11 +66,11 @@ const RULES: readonly Rule[] = [
 const sources = [...PACKAGE_FOLDERS.values()]
   .filter((folder) => !/\/(?:testing|ui)$/.test(folder))
   .flatMap((folder) =>
-    readdirSync(path.resolve(ROOT, folder, 'src'), { recursive: true, encoding: 'utf8' })
+    readdirSync(path.resolve(REPOSITORY, folder, 'src'), { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.ts'))
-      .map((name) => path.resolve(ROOT, folder, 'src', name)),
+      .map((name) => path.resolve(REPOSITORY, folder, 'src', name)),
   )
-  .map((file) => ({ file: path.relative(ROOT, file), code: readFileSync(file, 'utf8') }))
+  .map((file) => ({ file: path.relative(REPOSITORY, file), code: readFileSync(file, 'utf8') }))
 
 for (const { pattern, instead, within = /./, except } of RULES) {
   test(`users' text is decoded with ${instead} from @tsq/daemon`, () => {

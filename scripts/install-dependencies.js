@@ -1,5 +1,5 @@
-// The first step of `npm run build`, so that `npm start` and `npm test` work in a fresh clone and after a pull. It is
-// JavaScript because nothing has been compiled yet. With a folder as its argument, it installs that folder's package instead.
+// The first step of `npm run build` and `npm test`, so that they work in a fresh clone and after a pull. It is JavaScript,
+// so that an older Node gets as far as the check of its version. With a folder as its argument, it installs that folder's package instead.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
@@ -35,5 +35,3 @@ if (!isUpToDate()) {
   })
   if (status !== 0) process.exit(status ?? 1)
 }
-if (folder === undefined && !existsSync('dist'))
-  console.error('Compiling tsq. The first time, this takes a minute or two without output.')

@@ -30,7 +30,12 @@ esac
 
 function freshClone(): TempFolder {
   const clone = new TempFolder('clone')
-  for (const file of ['package.json', 'package-lock.json', 'scripts/install-dependencies.js']) {
+  for (const file of [
+    'package.json',
+    'package-lock.json',
+    'scripts/install-dependencies.js',
+    'scripts/first-build.js',
+  ]) {
     cpSync(path.join(repository, file), clone.at(file))
   }
   mkdirSync(clone.at('bin'))
@@ -42,7 +47,7 @@ const INSTALLS = /^ci --include=dev .*\ncompile\n$/
 test('npm start and npm test install first in a fresh clone', { skip: LINUX_ONLY }, () => {
   using clone = freshClone()
   assert.match(stepsOf(clone, 'start'), INSTALLS)
-  assert.match(stepsOf(clone, 'test'), INSTALLS)
+  assert.match(stepsOf(clone, 'test'), /^ci --include=dev .*\n$/)
   assert.doesNotMatch(stepsOf(clone, 'build', 1), /compile/)
 })
 
@@ -69,10 +74,8 @@ test("only the site's commands install the site's package", { skip: LINUX_ONLY }
 
 test('the first build says that it is compiling, and later ones are silent', () => {
   using clone = freshClone()
-  cpSync(clone.at('package-lock.json'), clone.at('node_modules/.package-lock.json'))
   const options = { cwd: clone.path, encoding: 'utf8' } as const
-  const run = (): string =>
-    spawnSync(process.execPath, ['scripts/install-dependencies.js'], options).stderr
+  const run = (): string => spawnSync(process.execPath, ['scripts/first-build.js'], options).stderr
   assert.match(run(), /^Compiling tsq/)
   mkdirSync(clone.at('dist'))
   assert.equal(run(), '')

@@ -5,9 +5,9 @@ import { spawnSync } from 'node:child_process'
 import path from 'node:path'
 import { test } from 'node:test'
 
-import { missingTool } from '@tsq/testing'
+import { missingTool, REPOSITORY } from '@tsq/testing'
 
-const LIBRARY = path.resolve(import.meta.dirname, '../../clients/python')
+const LIBRARY = path.join(REPOSITORY, 'clients/python')
 const OLDEST_MINOR = 15
 
 function pythonMissing(): string | false {

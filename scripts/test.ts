@@ -14,12 +14,16 @@ import { schedule } from './test-runner/schedule.ts'
 import { alone, groupFiles } from './test-runner/sharing.ts'
 import { findTests, isSuite, type TestFile } from './test-runner/suites.ts'
 import { readTimes, recordTimes, type Time } from './test-runner/times.ts'
+import { REPOSITORY } from '@tsq/testing'
+import { runStep } from '@tsq/testing/checkout'
 
-const USAGE = `Usage: node scripts/dist/test.js [options] [quick | full | interop | release | <folder> | <file>]...
+const USAGE = `Usage: npm test -- [options] [quick | full | interop | release | <folder> | <file>]...
 
 Runs the quick suite unless something else is named. A folder stands for its files of every suite
 but "release". When only suites are named, without --record, short files share processes.
+Quick tests run from the source, and all others from the build.
 
+  --build          build first, unless all the files are quick tests; "npm test" passes this
   --explore        use a new random seed instead of TSQ_SEED (default 1)
   --fail-skipped   fail if a test is skipped
   --jobs=<n>       number of cores to keep busy (default: 1.25 times those of this machine)
@@ -28,7 +32,6 @@ but "release". When only suites are named, without --record, short files share p
   --resume=<file>  skip the files that are listed there, and add each one that passes
 `
 const FILE_TIMEOUT_MS = 900_000
-const ROOT = path.resolve(import.meta.dirname, '../..')
 
 function exitWithUsage(message: string): never {
   process.stderr.write(`${message}\n\n${USAGE}`)
@@ -42,6 +45,7 @@ function parseCommandLine() {
     return parseArgs({
       allowPositionals: true,
       options: {
+        build: flag,
         explore: flag,
         'fail-skipped': flag,
         help: flag,
@@ -60,7 +64,7 @@ function select(all: readonly TestFile[], name: string): TestFile[] {
   const target = path.resolve(name)
   const found = all.filter(({ suite, source }) => {
     if (isSuite(name)) return suite === name
-    const file = path.join(ROOT, source)
+    const file = path.join(REPOSITORY, source)
     return file === target || (suite !== 'release' && file.startsWith(target + path.sep))
   })
   if (found.length > 0) return found
@@ -69,7 +73,7 @@ function select(all: readonly TestFile[], name: string): TestFile[] {
 
 const { values, positionals } = parseCommandLine()
 const names = positionals.length > 0 ? positionals : ['quick']
-const all = findTests(ROOT)
+const all = findTests(REPOSITORY)
 const selected = [...new Set(names.flatMap((name) => select(all, name)))]
 const progress = new Progress(values.resume)
 const files = selected.filter(({ source }) => !progress.hasPassed(source))
@@ -88,7 +92,7 @@ function record(results: readonly FileResult[]): void {
       { seconds: seconds - starvedSeconds, cpuSeconds },
     ])
   recordTimes(
-    ROOT,
+    REPOSITORY,
     all.map(({ source }) => source),
     new Map(measured),
   )
@@ -105,7 +109,7 @@ function printNotes(): void {
   if (unrecorded > 0 && !values.record) {
     note(`${unrecorded} files have no recorded time. Run them with --record.`)
   }
-  for (const excess of findOverBudget(all, readTimes(ROOT))) {
+  for (const excess of findOverBudget(all, readTimes(REPOSITORY))) {
     if (selected.some(({ source }) => source === excess.source)) note(describeExcess(excess))
   }
   if (positionals.length === 0) {
@@ -117,13 +121,16 @@ function printNotes(): void {
 async function runAll(): Promise<void> {
   // Long runs select their files by path and may take hours.
   const timeoutMs = names.every(isSuite) ? FILE_TIMEOUT_MS : undefined
+  if (values.build && files.some(({ suite }) => suite !== 'quick'))
+    runStep(REPOSITORY, 'npm', 'run', '--silent', 'build')
   forwardSignals()
   const startMs = performance.now()
   const results: FileResult[] = []
   process.stdout.write(`TAP version 13\n1..${files.length}\n# TSQ_SEED=${seed}\n`)
-  const groups = names.every(isSuite) && !values.record ? groupFiles(ROOT, files) : files.map(alone)
+  const groups =
+    names.every(isSuite) && !values.record ? groupFiles(REPOSITORY, files) : files.map(alone)
   await schedule(groups, jobs, async (group) => {
-    for (const result of await runFiles(group.files, { cwd: ROOT, seed, timeoutMs })) {
+    for (const result of await runFiles(group.files, { cwd: REPOSITORY, seed, timeoutMs })) {
       process.stdout.write(formatFile(result, results.push(result)))
       if (!hasFailed(result) && result.skips.length === 0) progress.pass(result.source)
     }

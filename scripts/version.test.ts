@@ -8,8 +8,7 @@ import { test } from 'node:test'
 import { VERSION } from '@tsq/protocol'
 
 import { PACKAGE_FOLDERS } from './workspaces.ts'
-
-const root = path.resolve(import.meta.dirname, '../..')
+import { REPOSITORY } from '@tsq/testing'
 
 interface Manifest {
   readonly version: string
@@ -18,7 +17,7 @@ interface Manifest {
 }
 
 function manifestOf(folder: string): Manifest {
-  return JSON.parse(readFileSync(path.join(root, folder, 'package.json'), 'utf8')) as Manifest
+  return JSON.parse(readFileSync(path.join(REPOSITORY, folder, 'package.json'), 'utf8')) as Manifest
 }
 
 test('all packages and their workspace dependencies have the same version', () => {
@@ -48,6 +47,6 @@ test('the root, which a git URL installs, has the commands and dependency versio
 })
 
 test('the Python library has the version of the packages', () => {
-  const project = readFileSync(path.join(root, 'clients/python/pyproject.toml'), 'utf8')
+  const project = readFileSync(path.join(REPOSITORY, 'clients/python/pyproject.toml'), 'utf8')
   assert.equal(/^version = "(.*)"$/m.exec(project)?.[1], VERSION)
 })

@@ -2,16 +2,15 @@
 
 import { existsSync, readdirSync } from 'node:fs'
 import path from 'node:path'
-
-const ROOT = path.resolve(import.meta.dirname, '../..')
+import { REPOSITORY } from '@tsq/testing'
 
 export const PACKAGE_GROUPS: readonly string[] = ['packages', 'companions']
 
 /** The folder of each package by its name, such as `companions/feeds` for `feeds`. Relative to the repository. */
 export const PACKAGE_FOLDERS: ReadonlyMap<string, string> = new Map(
   PACKAGE_GROUPS.flatMap((group) =>
-    readdirSync(path.join(ROOT, group))
-      .filter((name) => existsSync(path.join(ROOT, group, name, 'package.json')))
+    readdirSync(path.join(REPOSITORY, group))
+      .filter((name) => existsSync(path.join(REPOSITORY, group, name, 'package.json')))
       .map((name) => [name, `${group}/${name}`] as const),
   ),
 )

@@ -2,7 +2,7 @@ package tsq_test
 
 // The walk calls every exported function and method with each odd value in each parameter and in each
 // field of its options. A new method or field joins by itself. A new function or type of parameter
-// fails the walk until walk_values_test.go has it. scripts/go-walk.test.ts runs this in "npm test".
+// fails the walk until walk_values_test.go has it. scripts/go-walk.full.test.ts runs this in "npm test".
 
 import (
 	"fmt"

@@ -6,9 +6,9 @@ import path from 'node:path'
 import { test } from 'node:test'
 
 import { type Declaration, FINDINGS } from '@tsq/admin'
+import { REPOSITORY } from '@tsq/testing'
 
-const root = path.join(import.meta.dirname, '../../..')
-const read = (file: string): string => readFileSync(path.join(root, file), 'utf8')
+const read = (file: string): string => readFileSync(path.join(REPOSITORY, file), 'utf8')
 const declarations = Object.entries<Declaration>(FINDINGS)
 
 test('every finding is in its section of the troubleshooting page', () => {
@@ -39,7 +39,7 @@ test('every finding with advice, and every piece of advice, has a test that foll
   const tests = ['admin', 'nsqadmin', 'nsqd', 'tsq']
     .map((name) => `packages/${name}/test`)
     .flatMap((folder) =>
-      readdirSync(path.join(root, folder), { recursive: true, encoding: 'utf8' })
+      readdirSync(path.join(REPOSITORY, folder), { recursive: true, encoding: 'utf8' })
         .filter((file) => file.endsWith('.test.ts'))
         .map((file) => read(path.join(folder, file))),
     )

@@ -2,8 +2,9 @@
 
 import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
+import { REPOSITORY } from '@tsq/testing'
 
-export const repository = path.resolve(import.meta.dirname, '../../..')
+export const repository = REPOSITORY
 
 const FOLDERS = [
   '.ci',

@@ -27,13 +27,12 @@ test('only a quick file whose recorded CPU time is over the budget is named', ()
   ])
 })
 
-test('short forms, models, walks and chosen files have a larger budget', () => {
+test('short forms, models, walks and the tests of the manual have a larger budget', () => {
   for (const source of [
     'packages/a/test/power-cuts.test.ts',
     'packages/a/test/jobs.model.test.ts',
-    'scripts/go-walk.test.ts',
+    'scripts/python-walk.test.ts',
     'scripts/manual/links.test.ts',
-    'e2e/sigkill.quick.test.ts',
   ]) {
     const full = { 'packages/a/test/power-cuts.full.test.ts': 50 }
     assert.deepEqual(overBudget({ ...full, [source]: 6 }), [])

@@ -12,8 +12,6 @@ const MUST_STAY: readonly RegExp[] = [
   /\b(model|simulation|chaos)\.test\.ts$/,
   // The walks over every public function and command.
   /\bwalk\.test\.ts$|\/guesses\//,
-  // The few tests of e2e/ that were chosen for the quick suite.
-  /\.quick\.test\.ts$/,
   // Whoever edits only the manual runs these.
   /^scripts\/manual\//,
 ]

@@ -2,15 +2,28 @@ import { once } from 'node:events'
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { envWithoutExtraCertificates, TempFolder } from '@tsq/testing'
+import {
+  envWithoutExtraCertificates,
+  moduleFile,
+  REPOSITORY,
+  SOURCE_CONDITION,
+  TempFolder,
+} from '@tsq/testing'
 
 import { spawnGroup } from './process-groups.ts'
 import { emptyReport, type Report } from './reporter.ts'
 import type { TestFile } from './suites.ts'
+import { pathToFileURL } from 'node:url'
 
-const SHARED_PROCESS = path.join(import.meta.dirname, 'shared-process.js')
+const SHARED_PROCESS = moduleFile(import.meta, 'shared-process')
+const REPORTER = pathToFileURL(moduleFile(import.meta, 'reporter')).href
+/** Without the cache, every process would strip the types of every file again. */
+const FROM_SOURCE = {
+  NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --conditions=${SOURCE_CONDITION}`,
+  NODE_COMPILE_CACHE: path.join(REPOSITORY, 'node_modules/.cache/tests'),
+}
 
-type Paths = Pick<TestFile, 'source' | 'compiled'>
+type Paths = Pick<TestFile, 'source' | 'entry'>
 
 export interface FileResult extends Report {
   readonly source: string
@@ -39,10 +52,10 @@ export async function runFiles(
   const args = [
     '--test-reporter=spec',
     '--test-reporter-destination=stdout',
-    `--test-reporter=${new URL('reporter.js', import.meta.url).href}`,
+    `--test-reporter=${REPORTER}`,
     `--test-reporter-destination=${folder.at('report')}`,
     ...(files.length > 1 ? [SHARED_PROCESS] : []),
-    ...files.map(({ compiled }) => compiled),
+    ...files.map(({ entry }) => entry),
   ]
   const mayDownload = files[0]!.source.startsWith('interop/')
   // Set under `node --test`, it would override the reporters.
@@ -52,7 +65,7 @@ export async function runFiles(
   const startMs = performance.now()
   const child = spawnGroup(process.execPath, args, {
     cwd,
-    env: { ...env, TSQ_SEED: seed },
+    env: { ...env, ...(files[0]!.entry.endsWith('.ts') && FROM_SOURCE), TSQ_SEED: seed },
     stdio: ['ignore', log, log],
     timeout: timeoutMs,
     killSignal: 'SIGKILL',

@@ -15,9 +15,9 @@ const PASSES = `test('holds', () => new Promise((resolve) => setTimeout(resolve,
 async function run(...codes: string[]) {
   using folder = new TempFolder('runner')
   const files = codes.map((code, i) => {
-    const compiled = folder.at(`${i}.test.mjs`)
-    writeFileSync(compiled, `import { test } from 'node:test'\n${code}`)
-    return { source: `${i}.test.ts`, compiled }
+    const entry = folder.at(`${i}.test.mjs`)
+    writeFileSync(entry, `import { test } from 'node:test'\n${code}`)
+    return { source: `${i}.test.ts`, entry }
   })
   return await runFiles(files, { cwd: ROOT, seed: '7' })
 }
@@ -67,7 +67,7 @@ for (const [code, processes] of [
     writeFileSync(root.at(source), code)
     const file = {
       source,
-      compiled: '',
+      entry: '',
       suite: 'quick',
       isRecorded: true,
       seconds: 1,

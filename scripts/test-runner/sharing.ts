@@ -41,7 +41,7 @@ function together(files: readonly TestFile[]): Group {
   return { files, seconds, cores: Math.max(...files.map(({ cores }) => cores)) }
 }
 
-/** Puts each file into exactly one group, with files of its own package. */
+/** Puts each file into exactly one group, with files of its own package and suite. */
 export function groupFiles(root: string, files: readonly TestFile[]): Group[] {
   const groups: Group[] = []
   const filling = new Map<string, Group>()
@@ -50,7 +50,7 @@ export function groupFiles(root: string, files: readonly TestFile[]): Group[] {
       groups.push(alone(file))
       continue
     }
-    const name = file.source.split('/')[1]!
+    const name = `${file.suite} ${file.source.split('/')[1]}`
     const group = together([...(filling.get(name)?.files ?? []), file])
     filling.delete(name)
     if (group.seconds < MAX_GROUP_SECONDS) filling.set(name, group)

@@ -14,7 +14,8 @@ export type Suite = (typeof SUITES)[number]
 /** Paths are relative to the repository root. */
 export interface TestFile extends Cost {
   readonly source: string
-  readonly compiled: string
+  /** The file that Node runs: the source of a quick test, and the compiled form of any other. */
+  readonly entry: string
   readonly suite: Suite
   /** Whether its cost was measured. */
   readonly isRecorded: boolean
@@ -24,7 +25,6 @@ export interface TestFile extends Cost {
 export function suiteOf(source: string): Suite {
   if (source.endsWith('.release.test.ts')) return 'release'
   if (source.startsWith('interop/')) return 'interop'
-  if (source.endsWith('.quick.test.ts')) return 'quick'
   return source.endsWith('.full.test.ts') || source.startsWith('e2e/') ? 'full' : 'quick'
 }
 
@@ -53,11 +53,11 @@ export function findTests(root: string): TestFile[] {
     .flatMap((folder) => sourcesIn(root, folder))
     .map((source) => {
       const cost = costOf(source, times.get(source))
-      const compiled = compiledPathOf(source)
+      const suite = suiteOf(source)
       return {
         source,
-        compiled,
-        suite: suiteOf(source),
+        entry: suite === 'quick' ? source : compiledPathOf(source),
+        suite,
         isRecorded: times.has(source),
         ...cost,
       }

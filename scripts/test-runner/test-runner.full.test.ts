@@ -23,12 +23,9 @@ const quick = files.filter(({ suite }) => suite === 'quick').map(({ source }) =>
 
 async function summaryOf(code: string, timeoutMs?: number) {
   using folder = new TempFolder('runner')
-  const compiled = folder.at('a.test.mjs')
-  writeFileSync(compiled, `import { after, describe, test } from 'node:test'\n${code}`)
-  const result = await runFile(
-    { source: 'a.test.ts', compiled },
-    { cwd: ROOT, seed: '7', timeoutMs },
-  )
+  const entry = folder.at('a.test.mjs')
+  writeFileSync(entry, `import { after, describe, test } from 'node:test'\n${code}`)
+  const result = await runFile({ source: 'a.test.ts', entry }, { cwd: ROOT, seed: '7', timeoutMs })
   return formatSummary([result], '7', 0)
 }
 
@@ -114,9 +111,9 @@ test('jobs start longest first and stay within the budget', async () => {
   assert.deepEqual(loads, [9, 0.5, 1, 2, 2])
 })
 
-test('the quick suite covers every package, the simulator and a killed process', () => {
+test('the quick suite covers every package and the simulator', () => {
   const packages = [...PACKAGE_FOLDERS.values()].map((folder) => `${folder}/`)
-  for (const prefix of [...packages, 'packages/nsqd/test/simulation/', 'e2e/order/sigkill']) {
+  for (const prefix of [...packages, 'packages/nsqd/test/simulation/']) {
     assert.ok(
       quick.some((source) => source.startsWith(prefix)),
       prefix,
@@ -126,8 +123,8 @@ test('the quick suite covers every package, the simulator and a killed process',
 
 test('no quick test needs an installed tool', () => {
   const usesTool = /skip.*\b((?!ipv6)\w+Missing|missingTool|whyNoCapture)\(|= \w+Missing\(\)/
-  // The walks over the libraries for Python and Go are skipped where only Node is installed.
-  const others = quick.filter((source) => !/^scripts\/(test-runner\/|\w+-walk\.)/.test(source))
+  // The walk over the library for Python is skipped where only Node is installed.
+  const others = quick.filter((source) => !/^scripts\/(test-runner\/|python-walk\.)/.test(source))
   const found = others.filter((source) =>
     usesTool.test(readFileSync(path.join(ROOT, source), 'utf8')),
   )

@@ -1,9 +1,7 @@
 // Builds another commit of this repository, to compare it with the working tree.
 
 import { spawnSync } from 'node:child_process'
-import path from 'node:path'
-
-const ROOT = path.resolve(import.meta.dirname, '../../../..')
+import { REPOSITORY } from './paths.ts'
 
 /** Runs a program to its end. Its output goes to standard error, so that standard output has only the caller's report. */
 export function runStep(cwd: string, program: string, ...args: readonly string[]): void {
@@ -16,13 +14,13 @@ export function runStep(cwd: string, program: string, ...args: readonly string[]
 /** Returns the hash of the commit that a hash, tag or branch names, or undefined if it names none. */
 export function resolveCommit(name: string): string | undefined {
   const args = ['rev-parse', '--verify', '--quiet', '--end-of-options', `${name}^{commit}`]
-  const { status, stdout } = spawnSync('git', args, { cwd: ROOT, encoding: 'utf8' })
+  const { status, stdout } = spawnSync('git', args, { cwd: REPOSITORY, encoding: 'utf8' })
   return status === 0 ? stdout.trim() : undefined
 }
 
 /** Clones a commit into an empty folder. */
 export function cloneCommit(commit: string, folder: string): void {
-  runStep(ROOT, 'git', 'clone', '--quiet', '--no-checkout', ROOT, folder)
+  runStep(REPOSITORY, 'git', 'clone', '--quiet', '--no-checkout', REPOSITORY, folder)
   runStep(folder, 'git', 'checkout', '--quiet', '--detach', commit)
 }
 

@@ -29,4 +29,4 @@ export function reseed(): void {
   Math.random = seededRandom()
 }
 
-if (process.argv[1]?.endsWith('.test.js')) reseed()
+if (/\.test\.[jt]s$/.test(process.argv[1] ?? '')) reseed()

@@ -5,8 +5,9 @@ import { test } from 'node:test'
 
 import { resolveCommit } from '../src/checkout.ts'
 import { TempFolder } from '../src/temp-folder.ts'
+import { moduleFile } from '../src/paths.ts'
 
-const PROGRAM = `import { runInParts } from '${import.meta.resolve('../src/in-parts.js')}'
+const PROGRAM = `import { runInParts } from '${moduleFile(import.meta, '../src/in-parts')}'
 await runInParts({ name: 'demo', unit: 'seeds', goal: 3 }, (seed) => {
   if (seed === Number(process.env.BAD_SEED)) process.exitCode = 1
   return 1

@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { errorCodeOf, isFromSync, isFull, named } from '@tsq/protocol/system-errors'
 
 import { nodeError } from '../src/file-faults/node-errors.ts'
+import { REPOSITORY } from '../src/paths.ts'
 
 const CAUSES: Readonly<Record<string, string>> = {
   'full ext4': 'ENOSPC',
@@ -22,7 +23,7 @@ const ON_LINUX = { skip: process.platform !== 'linux' && "the error numbers are 
 
 /** Omits the rows in which a recursive call has replaced the cause by an error of its own. */
 function recorded(): { cause: string; call: string; error: NodeJS.ErrnoException }[] {
-  const table = readFileSync(new URL('../../test/recorded-errors.tsv', import.meta.url), 'utf8')
+  const table = readFileSync(`${REPOSITORY}/packages/testing/test/recorded-errors.tsv`, 'utf8')
   const rows = table.trim().split('\n').slice(1)
   assert.ok(rows.length > 50)
   return rows.flatMap((row) => {

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
+import { REPOSITORY } from '@tsq/testing'
 
-const PACKAGES = path.resolve(import.meta.dirname, '../../..')
+const PACKAGES = path.join(REPOSITORY, 'packages')
 
 /** The names that an index exports, including types. */
 function exportsOf(index: string): string[] {

@@ -6,9 +6,9 @@ import { Producer } from '@tsq/client'
 import { Nsqd } from '@tsq/nsqd'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
 import { RawJson } from '@tsq/protocol'
-import { TempFolder, until } from '@tsq/testing'
+import { scriptOf, TempFolder, until } from '@tsq/testing'
 
-import { spawnTsq, startNsqd, TSQ, tsqIntoClosedPipe } from './support/tsq.ts'
+import { spawnTsq, startNsqd, tsqIntoClosedPipe } from './support/tsq.ts'
 
 /** A cluster in which the topic `orders` has three messages and no channel. */
 async function startWithBacklog(t: TestContext): Promise<{ flag: string; nsqd: Nsqd }> {
@@ -79,7 +79,11 @@ test('it refuses an ephemeral channel that would take the backlog', async (t) =>
 test('it finds the cluster through the variable that the other commands share', async (t) => {
   const { flag } = await startWithBacklog(t)
   const env = { ...process.env, TSQ_CLI_LOOKUPD_HTTP_ADDRESS: flag.split('=')[1] }
-  const child = spawn(process.execPath, [TSQ, 'tail', 'orders', '--channel=c', '-n=3'], { env })
+  const child = spawn(
+    process.execPath,
+    [scriptOf('tsq'), 'tail', 'orders', '--channel=c', '-n=3'],
+    { env },
+  )
   t.after(() => child.kill())
   assert.equal(String(Buffer.concat(await child.stdout.toArray())), 'a\nb\nc\n')
 })

@@ -1,9 +1,9 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import path from 'node:path'
 import type { Readable, Writable } from 'node:stream'
+import { moduleFile } from '@tsq/testing'
 
-const RUN = path.resolve(import.meta.dirname, 'run.js')
+const RUN = moduleFile(import.meta, 'run')
 
 /** A running sniffer command. */
 export class Command implements Disposable {

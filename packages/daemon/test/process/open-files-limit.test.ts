@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 
-import { LINUX_ONLY } from '@tsq/testing'
+import { LINUX_ONLY, moduleFile } from '@tsq/testing'
 
-const MODULE = new URL('../../src/process/open-files-limit.js', import.meta.url).href
+const MODULE = moduleFile(import.meta, '../../src/process/open-files-limit')
 
 test(
   'the limit of open files is the one the process was started with',

@@ -4,10 +4,9 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import path from 'node:path'
 import { test } from 'node:test'
 
-import { ManualTimers } from '@tsq/testing'
+import { ManualTimers, moduleFile } from '@tsq/testing'
 
 import { HttpServer, silentLogger } from '../../src/index.ts'
 
@@ -45,7 +44,7 @@ test('open HTTP requests have 5 s', async () => {
 })
 
 test('a daemon exits with 1 after 30 s, plus its wait for running handlers', async () => {
-  const fixture = path.join(import.meta.dirname, '../fixtures/stuck-close.js')
+  const fixture = moduleFile(import.meta, '../fixtures/stuck-close')
   const outcome = await new Promise((resolve) => {
     const child = execFile(process.execPath, [fixture], (_, stdout) =>
       resolve([child.exitCode, stdout]),

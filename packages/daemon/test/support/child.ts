@@ -3,8 +3,8 @@
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { fileURLToPath } from 'node:url'
 import type { TestContext } from 'node:test'
+import { moduleFile } from '@tsq/testing'
 
 export class Child {
   readonly process: ChildProcess
@@ -14,7 +14,7 @@ export class Child {
   readonly #ended: Promise<void>
 
   constructor(t: TestContext, fixture: string, argv: readonly string[]) {
-    const file = fileURLToPath(new URL(`../fixtures/${fixture}.js`, import.meta.url))
+    const file = moduleFile(import.meta, `../fixtures/${fixture}`)
     this.process = spawn(process.execPath, [file, ...argv], { stdio: ['ignore', 'pipe', 'pipe'] })
     this.process.stdout?.setEncoding('utf8').on('data', (text: string) => {
       this.stdout += text

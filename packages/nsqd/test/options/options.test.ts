@@ -4,12 +4,12 @@ import path from 'node:path'
 import { describe, it } from 'node:test'
 
 import { resolveOptions } from '@tsq/daemon'
-import { TempFolder } from '@tsq/testing'
+import { REPOSITORY, TempFolder } from '@tsq/testing'
 
 import { nsqdOptions, nsqdRules } from '../../src/index.ts'
 import { exampleConfig, EXAMPLES } from './example-config.ts'
 
-const EXAMPLE = path.resolve(import.meta.dirname, '../../../../../contrib/nsqd.cfg.example')
+const EXAMPLE = path.join(REPOSITORY, 'contrib/nsqd.cfg.example')
 function resolve(argv: readonly string[], file = '') {
   return resolveOptions(nsqdOptions, {
     program: 'nsqd',

@@ -3,14 +3,14 @@ import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { describe, it } from 'node:test'
 
-import { Client, until } from '@tsq/testing'
+import { Client, REPOSITORY, until } from '@tsq/testing'
 
 import { parsePrometheus } from './prometheus-text.ts'
 import { get, post } from '../support/http.ts'
 import { replicationMetricsText } from '../support/replication.ts'
 import { runNsqd } from '../support/nsqd.ts'
 
-const FILE = path.resolve(import.meta.dirname, '../../../../../contrib/grafana/tsq-nsqd.json')
+const FILE = path.join(REPOSITORY, 'contrib/grafana/tsq-nsqd.json')
 /** Labels that Prometheus itself adds. */
 const TARGET_LABELS = ['job', 'instance']
 const METRIC = /\b((?:nsqd|process|nodejs)_[a-z0-9_]+)(?:\{([^}]*)\})?/g

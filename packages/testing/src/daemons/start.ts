@@ -5,9 +5,9 @@ import path from 'node:path'
 import { DaemonProcess, type Listener } from './daemon-process.ts'
 import { findFreePort } from './free-port.ts'
 import type { SendHttp } from './send-http.ts'
+import { REPOSITORY } from '../paths.ts'
 
-const BINARIES =
-  process.env['TSQ_E2E_BIN'] ?? path.resolve(import.meta.dirname, '../../../../tsq/bin')
+const BINARIES = process.env['TSQ_E2E_BIN'] ?? path.join(REPOSITORY, 'packages/tsq/bin')
 /** The path of NSQ's nsqd, if the tests are to run against it. */
 export const NSQ_NSQD = process.env['TSQ_E2E_NSQD']
 
@@ -47,6 +47,8 @@ export interface StartOptions extends DaemonOptions {
 
 /** The script that starts one of this checkout's commands. `TSQ_E2E_BIN` names another folder, such as the bundle's. */
 export function scriptOf(command: string): string {
+  if (import.meta.filename.endsWith('.ts'))
+    throw new Error('the commands need a build, so name this test *.full.test.ts')
   return path.join(BINARIES, `${command}.js`)
 }
 

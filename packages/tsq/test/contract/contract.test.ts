@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
+import path from 'node:path'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 
-import { SEED } from '@tsq/testing'
+import { REPOSITORY, SEED } from '@tsq/testing'
 
 import { DIFFERENCES } from './differences.ts'
 import { expectNoDifference } from './simulated/child.ts'
 
-const PAGE = new URL('../../../../../docs/reference/state.md', import.meta.url)
+const PAGE = path.join(REPOSITORY, 'docs/reference/state.md')
 
 void test('the manual lists exactly the intended differences', () => {
   const section = readFileSync(PAGE, 'utf8').split('## Differences between setups')[1]!

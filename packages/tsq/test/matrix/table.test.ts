@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import path from 'node:path'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 
@@ -6,8 +7,9 @@ import { cellOf } from './cells.ts'
 import { type OperationName, OPERATIONS } from './operations.ts'
 import { type StateName, STATES } from './states.ts'
 import { type Mode, MODES } from './world.ts'
+import { REPOSITORY } from '@tsq/testing'
 
-const PAGE = new URL('../../../../../docs/reference/state.md', import.meta.url)
+const PAGE = path.join(REPOSITORY, 'docs/reference/state.md')
 
 /** For each operation, the states that it does not simply keep. */
 function rowsOf(mode: Mode): string[][] {

@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 
-import { SEED } from '@tsq/testing'
+import { moduleFile, SEED } from '@tsq/testing'
 
-import { V8_FLAGS } from '../support/v8-flags.ts'
-
-const MAIN = fileURLToPath(new URL('main.js', import.meta.url))
+const MAIN = moduleFile(import.meta, 'main')
 
 /** A simulation replaces the global timers and catches uncaught exceptions, so it cannot share a process with the test runner. */
 export function simulate(defaultCount: number, ...kind: string[]): Promise<void> {
@@ -20,7 +17,7 @@ export async function simulateSeeds(
   ...kind: string[]
 ): Promise<void> {
   const output = await new Promise<string>((resolve) => {
-    const args = [...V8_FLAGS, MAIN, `${first}`, `${count}`, ...kind]
+    const args = [MAIN, `${first}`, `${count}`, ...kind]
     execFile(process.execPath, args, (_, stdout, stderr) => resolve(stdout + stderr))
   })
   assert.match(output, /^\d+ scenarios, [1-9]\d* messages acknowledged, none failed\n$/)

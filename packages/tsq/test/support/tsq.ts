@@ -7,8 +7,6 @@ import { CapturedIo, type IoOptions, type Outcome, scriptOf, TempFolder } from '
 
 import { commands } from '../../src/commands.ts'
 
-export const TSQ = scriptOf('tsq')
-
 /** Runs a verb of `tsq` to its end, inside this process. It does not sync unless asked to, so that a change is complete by the end of its turn. */
 export function tsq(...args: readonly string[]): Promise<Outcome> {
   return tsqWith({}, ...args)
@@ -24,7 +22,7 @@ export async function tsqWith(given: IoOptions, ...args: readonly string[]): Pro
 /** Runs `tsq` as a process, as its daemons and tools need. */
 export function spawnTsq(...args: readonly string[]): Promise<Outcome> {
   return new Promise((resolve) => {
-    execFile(process.execPath, [TSQ, ...args], (error, out, err) => {
+    execFile(process.execPath, [scriptOf('tsq'), ...args], (error, out, err) => {
       resolve({ code: Number(error?.code ?? 0), out, err })
     })
   })
@@ -33,7 +31,7 @@ export function spawnTsq(...args: readonly string[]): Promise<Outcome> {
 /** The same, with standard output closed before the first line. */
 export function tsqIntoClosedPipe(...args: readonly string[]): Promise<Outcome> {
   return new Promise((resolve) => {
-    execFile(process.execPath, [TSQ, ...args], (error, out, err) => {
+    execFile(process.execPath, [scriptOf('tsq'), ...args], (error, out, err) => {
       resolve({ code: Number(error?.code ?? 0), out, err })
     }).stdout!.destroy()
   })

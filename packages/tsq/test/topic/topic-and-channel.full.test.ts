@@ -3,9 +3,9 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { test, type TestContext } from 'node:test'
 
-import { commandMissing, LINUX_ONLY } from '@tsq/testing'
+import { commandMissing, LINUX_ONLY, scriptOf } from '@tsq/testing'
 
-import { startNsqd, TSQ, tsq, tsqIntoClosedPipe, wordsOf } from '../support/tsq.ts'
+import { startNsqd, tsq, tsqIntoClosedPipe, wordsOf } from '../support/tsq.ts'
 
 /** Three nodes, each with two messages in orders/billing. */
 async function start(t: TestContext) {
@@ -99,7 +99,7 @@ test('on a terminal a destructive verb asks first', { skip }, async (t) => {
     ['\u0004', 1, 2],
     ['y\n', 0, 0],
   ] as const) {
-    const command = `'${process.execPath}' '${TSQ}' channel empty orders billing ${flag}`
+    const command = `'${process.execPath}' '${scriptOf('tsq')}' channel empty orders billing ${flag}`
     const child = spawn('script', ['-qec', command, '/dev/null'], { timeout: 60_000 })
     const [question] = await once(child.stdout, 'data')
     assert.match(
@@ -118,7 +118,7 @@ test(
   async (t) => {
     const { flag, backlog } = await start(t)
     const seek = async (position: string, response: string): Promise<string> => {
-      const command = `'${process.execPath}' '${TSQ}' channel seek orders billing ${position} ${flag}`
+      const command = `'${process.execPath}' '${scriptOf('tsq')}' channel seek orders billing ${position} ${flag}`
       const child = spawn('script', ['-qec', command, '/dev/null'], { timeout: 60_000 })
       let shown = ''
       child.stdout.on('data', (text) => {

@@ -8,8 +8,9 @@ import { test } from 'node:test'
 import { emptyDisk } from '../disks.ts'
 import { MemoryStreams } from '../stream/memory-streams.ts'
 import { ADOPTED_MS, bodies, pass, TestNode } from '../nodes.ts'
+import { REPOSITORY } from '@tsq/testing'
 
-const FIXTURES = path.resolve(import.meta.dirname, '../../../../test/replication/released')
+const FIXTURES = path.join(REPOSITORY, 'packages/cluster/test/replication/released')
 
 async function load(name: string) {
   const {

@@ -10,7 +10,7 @@ import { missingTool } from '@tsq/testing'
 const LIBRARY = path.resolve(import.meta.dirname, '../../clients/go')
 /** As in clients/check, so that the two share Go's cache. */
 const FLAGS = ['-trimpath', '-gcflags=all=-dwarf=false']
-const OLDEST_MINOR = 22
+const OLDEST_MINOR = 27
 
 function goMissing(): string | false {
   const { stdout } = spawnSync('go', ['env', 'GOVERSION'], { encoding: 'utf8' })
