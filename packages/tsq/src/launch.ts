@@ -7,25 +7,19 @@ const UNSETTLED = 13
 
 type Main = (args: string[]) => Promise<unknown>
 
-/** An old Node only gets a warning if the command loads, as it does on some. */
+/** An old Node is refused, because a command may load on it and then fail in the middle of its work. */
 export async function launch(load: () => Promise<Main>): Promise<void> {
-  const isOld = rankOf(process.versions.node) < rankOf(OLDEST_NODE)
-  if (isOld) {
+  if (rankOf(process.versions.node) < rankOf(OLDEST_NODE)) {
     process.stderr.write(
       `tsq needs Node ${OLDEST_NODE} or later, but ${process.execPath} is ${process.versions.node}.\n` +
         "Put a newer one from https://nodejs.org first on your PATH, or use tsq's container image.\n",
     )
-  }
-  let main: Main
-  try {
-    const { useCompileCache } = await import('./compile-cache.ts')
-    useCompileCache()
-    main = await load()
-  } catch (error) {
-    if (!isOld) throw error
     process.exitCode = 1
     return
   }
+  const { useCompileCache } = await import('./compile-cache.ts')
+  useCompileCache()
+  const main = await load()
   process.once('beforeExit', failUnsettled)
   await main(process.argv.slice(2))
   process.off('beforeExit', failUnsettled)

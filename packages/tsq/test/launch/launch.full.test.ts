@@ -24,12 +24,10 @@ function launchOn(version: string, load: string) {
   return spawnSync(process.execPath, ['-e', script], { encoding: 'utf8' })
 }
 
-test('an old Node gets an explanation instead of a stack trace, and still runs what it can', () => {
-  const failed = launchOn('20.9.0', FAILS_TO_LOAD)
-  assert.equal(failed.status, 1)
-  assert.match(failed.stderr, new RegExp(`^tsq needs Node ${oldest} .* is 20.9.0.\n.*\n$`))
+test('an old Node gets an explanation, and runs nothing', () => {
   const { status, stdout, stderr } = launchOn('20.9.0', WORKS)
-  assert.deepEqual([status, stdout, stderr], [0, 'ran\n', failed.stderr])
+  assert.deepEqual([status, stdout], [1, ''])
+  assert.match(stderr, new RegExp(`^tsq needs Node ${oldest} .* is 20.9.0.\n.*\n$`))
 })
 
 test('a supported Node gets no warning, and no failure is hidden', () => {
