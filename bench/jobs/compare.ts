@@ -54,8 +54,7 @@ async function serve(checkout: string, workload: Workload, where: string): Promi
       await queue.addBulk(Array.from({ length: BULK }, (_, data) => ({ data })))
     const startedAtMs = performance.now()
     let left = count
-    let onDone!: () => void
-    const done = new Promise<void>((resolve) => (onDone = resolve))
+    const { promise: done, resolve: onDone } = Promise.withResolvers<void>()
     await using _worker = queue.work(async () => --left === 0 && onDone(), { concurrency })
     await done
     return ((performance.now() - startedAtMs) * 1_000) / count

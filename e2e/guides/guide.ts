@@ -186,7 +186,7 @@ function normalize(text: string): string {
 /** In the guide, `…` matches anything. */
 function assertPrinted(actual: string, printed: string, commands: string): void {
   const parts = normalize(printed).split('…')
-  const pattern = parts.map((part) => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('.*')
+  const pattern = parts.map((part) => RegExp.escape(part)).join('.*')
   const message = `${commands}printed:\n${actual}\nbut the guide shows:\n${printed}`
   assert.match(normalize(actual), new RegExp(`^${pattern}$`), message)
 }

@@ -95,7 +95,7 @@ export class Groups {
 
   /** Whether any group is of type aggregated or notification. */
   get hasAggregated(): boolean {
-    return [...this.#groups.values()].some(({ type }) => type !== 'flat')
+    return this.#groups.values().some(({ type }) => type !== 'flat')
   }
 }
 

@@ -1,7 +1,7 @@
 // Without replication each node has its own schedules, and one that is set while its node is down
 // then exists twice.
 
-import { finding, type Finding, groupBy, limited, listed, notChecked } from './findings/finding.ts'
+import { finding, type Finding, limited, listed, notChecked } from './findings/finding.ts'
 import type { NodeReport } from './findings/report.ts'
 import type { Api } from './http/api.ts'
 import { gather } from './http/gather.ts'
@@ -22,7 +22,7 @@ export async function duplicateSchedules(
   const running = responses.flatMap(({ source: node, value }) =>
     value.filter(({ paused }) => !paused).map((one) => ({ ...one, node })),
   )
-  const duplicates = [...groupBy(running, ({ name }) => name)].flatMap(([name, all]) => {
+  const duplicates = [...Map.groupBy(running, ({ name }) => name)].flatMap(([name, all]) => {
     if (all.length < 2) return []
     const cause = `schedule ${name} is on ${listed(all.map(({ node }) => node))}, and each publishes its own message`
     const node = all.findLast(({ configured }) => !configured)?.node

@@ -7,7 +7,7 @@ import { summaryOf, totalsOf } from './api/operations/stats.ts'
 import type { NodeFailure, TopicSummary } from './api/types.ts'
 import { duplicateSchedules } from './duplicate-schedules.ts'
 import { withServerNames } from './findings/faults/server-names.ts'
-import { finding, type Finding, groupBy, listed, notChecked } from './findings/finding.ts'
+import { finding, type Finding, listed, notChecked } from './findings/finding.ts'
 import { loggedBy, loggedFindings } from './findings/flow/logged.ts'
 import { clusterFindings } from './findings/index.ts'
 import { registrationFindings } from './findings/registrations.ts'
@@ -306,7 +306,7 @@ class Reports {
       const cause = 'No nsqd is registered with nsqlookupd.'
       findings.unshift(finding('NO_NODES', { cause, advice: 'start' }))
     }
-    for (const [why, group] of groupBy([...this.#undiagnosed], ([, reason]) => reason)) {
+    for (const [why, group] of Map.groupBy([...this.#undiagnosed], ([, reason]) => reason)) {
       findings.push(
         notChecked(`the links of ${listed(group.map(([node]) => node).toSorted())}`, why),
       )

@@ -15,6 +15,16 @@ export class CappedMap<K, V> extends Map<K, V> {
     if (this.size >= this.#maxSize && !this.has(key)) this.clear()
     return super.set(key, value)
   }
+
+  // The inherited methods insert without calling `set`.
+  override getOrInsert(key: K, value: V): V {
+    return this.getOrInsertComputed(key, () => value)
+  }
+
+  override getOrInsertComputed(key: K, compute: (key: K) => V): V {
+    if (!this.has(key)) this.set(key, compute(key))
+    return this.get(key)!
+  }
 }
 
 /** A set that empties itself when a new value would take it beyond `maxSize` values. */

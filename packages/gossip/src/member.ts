@@ -41,8 +41,7 @@ export class GossipMember {
   readonly #gossip: Gossip
   #list: Memberlist | undefined
   #joined: Promise<void> = Promise.resolve()
-  #start: () => void = () => undefined
-  readonly #started: Promise<void>
+  readonly #started = Promise.withResolvers<void>()
   #isClosing = false
   #retry: NodeJS.Timeout | undefined
   #stopFollowing: () => void = () => undefined
@@ -53,7 +52,6 @@ export class GossipMember {
     this.#options = options
     this.#logger = logger
     this.#keys = readKeys(options.gossipKeyFile)
-    this.#started = new Promise((resolve) => (this.#start = resolve))
     const unicastQueue = new UnicastQueue((node, bytes) => this.#send(node, bytes))
     this.#gossip = new Gossip({
       now: Date.now,
@@ -94,7 +92,7 @@ export class GossipMember {
 
   /** Resolves once the other nodes have sent their state, or have proved unreachable. */
   get joined(): Promise<void> {
-    return this.#started.then(() => this.#joined)
+    return this.#started.promise.then(() => this.#joined)
   }
 
   /**
@@ -134,7 +132,7 @@ export class GossipMember {
     const encryption = this.#keys.length > 0 ? 'encrypted' : 'not encrypted (no --gossip-key-file)'
     this.#logger.info(`GOSSIP: listening on ${this.address}, ${encryption}`)
     this.#joined = this.#join(seeds).then(() => this.#addMembers())
-    this.#start()
+    this.#started.resolve()
   }
 
   /** Announces a local change; see `Gossip.change`. */
@@ -157,7 +155,7 @@ export class GossipMember {
     this.#isClosing = true
     clearTimeout(this.#retry)
     this.#stopFollowing()
-    this.#start()
+    this.#started.resolve()
     // Nodes that miss the announcement detect a failure instead.
     await this.#list?.leave({ timeoutMs: LEAVE_TIMEOUT_MS }).catch(() => undefined)
   }

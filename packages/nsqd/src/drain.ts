@@ -41,9 +41,7 @@ const HELD: Readonly<Record<string, (topic: Topic) => boolean>> = {
     return !isReplicated && !isUnlisted && Object.keys({ ...topic, ...channels }).length > 0
   },
   'any pauses that no other node has,': ({ isReplicated, isUnlisted, isPaused, channels }) =>
-    !isReplicated &&
-    !isUnlisted &&
-    (isPaused || [...channels.values()].some((one) => one.isPaused)),
+    !isReplicated && !isUnlisted && (isPaused || channels.values().some((one) => one.isPaused)),
 }
 
 /**

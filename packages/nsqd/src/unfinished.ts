@@ -14,7 +14,7 @@ export function hasOnlyScheduled({ router, parts }: Topic): boolean {
     .every(
       (part) =>
         part.stats().depth === 0 &&
-        [...part.channels.values()].every(({ pendingCount }) => pendingCount === 0),
+        part.channels.values().every(({ pendingCount }) => pendingCount === 0),
     )
 }
 
@@ -23,7 +23,7 @@ export function hasOnlyScheduled({ router, parts }: Topic): boolean {
  * channel.
  */
 export function countAllUnfinished({ channels }: Topic): number {
-  return [...channels.values()].reduce((sum, channel) => sum + countUnfinished(channel), 0)
+  return channels.values().reduce((sum, channel) => sum + countUnfinished(channel), 0)
 }
 
 /** The schedules that a queue stores in the logs of this node. */

@@ -745,8 +745,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
     // Each add waits for the previous one to reach the producer. So jobs are sent in the order of
     // their calls, however long each takes to validate.
     const before = this.#lastSent
-    let onSent!: () => void
-    const sent = new Promise<void>((resolve) => (onSent = resolve))
+    const { promise: sent, resolve: onSent } = Promise.withResolvers<void>()
     // A bulk is sent in rounds, and a later publish could slip in between two of them. So later
     // calls with the same id or key must wait for a bulk as they do for a request.
     const isBulk = jobs.length !== 1

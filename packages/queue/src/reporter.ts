@@ -32,13 +32,12 @@ export class QueueReporter<Data, AnyJob = Job<Data>> {
     if (listeners.length === 0) this.#print(event, text, args[0])
     // A listener that throws or rejects must not stop the queue.
     const calls = listeners.map((listener) =>
-      new Promise((resolve) => resolve(Reflect.apply(listener, this.#queue, args))).catch(
-        (thrown) =>
-          this.#print(
-            event,
-            `a listener for '${event}' failed: ${asError(thrown).message}`,
-            asError(thrown),
-          ),
+      Promise.try(() => Reflect.apply(listener, this.#queue, args) as unknown).catch((thrown) =>
+        this.#print(
+          event,
+          `a listener for '${event}' failed: ${asError(thrown).message}`,
+          asError(thrown),
+        ),
       ),
     )
     return Promise.all(calls)

@@ -316,7 +316,7 @@ export function handlerFinderOf<Data>(
 ): HandlerFinder<Data> {
   if (typeof given === 'function') return () => given
   const handlers = new Map(Object.entries(given ?? {}))
-  if (handlers.size === 0 || [...handlers.values()].some((one) => typeof one !== 'function'))
+  if (handlers.size === 0 || handlers.values().some((one) => typeof one !== 'function'))
     refuse('the handler comes first: work(handler, options), or work({ name: handler }, options)')
   for (const [name, handler] of handlers) handlers.set(name, handler.bind(given))
   return ({ name }) => handlers.get(name!)

@@ -76,12 +76,7 @@ async function readWindow(
 }
 
 function byKeyOf(members: readonly Member[]): Map<string, Member[]> {
-  const byKey = new Map<string, Member[]>()
-  for (const member of members) {
-    const known = byKey.get(member.key)
-    if (known === undefined) byKey.set(member.key, [member])
-    else known.push(member)
-  }
+  const byKey = Map.groupBy(members, (member) => member.key)
   return byKey
 }
 

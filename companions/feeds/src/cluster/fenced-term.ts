@@ -21,7 +21,8 @@ export interface TermContext {
 /** A term as the writer of a shared store. It ends with the first write that fails or whose outcome is unknown. */
 export class FencedTerm implements Term, Store {
   readonly store: Store = this
-  readonly ended: Promise<void>
+  readonly #ended = Promise.withResolvers<void>()
+  readonly ended = this.#ended.promise
   readonly #context: TermContext
   /** The log's position at recent heartbeats. */
   readonly #positions: number[] = []
@@ -29,13 +30,11 @@ export class FencedTerm implements Term, Store {
   #prunedTo: number | undefined
   #last: Promise<unknown> = Promise.resolve()
   #hasEnded = false
-  #resolveEnded!: () => void
 
   /** @param head as this process has just written it. */
   constructor(head: Head, context: TermContext) {
     this.#head = head
     this.#context = context
-    this.ended = new Promise((resolve) => (this.#resolveEnded = resolve))
   }
 
   get isUnfollowed(): boolean {
@@ -88,7 +87,7 @@ export class FencedTerm implements Term, Store {
   end(reason: string): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
-    this.#resolveEnded()
+    this.#ended.resolve()
     this.#context.onEnd(reason)
   }
 

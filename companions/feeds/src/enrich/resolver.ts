@@ -125,13 +125,11 @@ export class Resolver {
   }
 
   #user(id: string): Promise<View | undefined> {
-    const user =
-      this.#users.get(id) ??
+    return this.#users.getOrInsertComputed(id, () =>
       readRecord(this.#store, 'user', id).then((record) =>
         isLive(record) ? userView(id, record) : undefined,
-      )
-    this.#users.set(id, user)
-    return user
+      ),
+    )
   }
 
   async #reactionsTo(id: string): Promise<View> {
@@ -212,7 +210,7 @@ export class Resolver {
     const byKind = new Map<string, View[]>()
     for (const [at, { kind }] of taken.entries()) {
       const view = views[at]
-      if (view !== undefined) byKind.set(kind, [...(byKind.get(kind) ?? []), view])
+      if (view !== undefined) byKind.getOrInsert(kind, []).push(view)
     }
     return Object.fromEntries(byKind)
   }

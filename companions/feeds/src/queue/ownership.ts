@@ -42,19 +42,18 @@ export interface OwnershipOptions {
 
 export class Ownership {
   readonly id: string
+  readonly #violated = Promise.withResolvers<StartupError>()
   /** Resolves when nsqd has delivered the work of another store. */
-  readonly violated: Promise<StartupError>
+  readonly violated = this.#violated.promise
   readonly #store: StoreReads
   readonly #topicPrefix: string
   readonly #accepted: Set<string>
   readonly #checks = new Map<string, Promise<void>>()
   #hasAppliedFirst = false
   #violation: StartupError | undefined
-  #violate!: (error: StartupError) => void
 
   constructor(store: StoreReads, id: string, { topicPrefix, adoptedStores }: OwnershipOptions) {
     this.id = id
-    this.violated = new Promise((resolve) => (this.#violate = resolve))
     this.#store = store
     this.#topicPrefix = topicPrefix
     this.#accepted = new Set([id, ...adoptedStores])
@@ -87,12 +86,9 @@ export class Ownership {
   /** @throws {StartupError} unless the store turns out to accept the work with this id. */
   check(store: string): Promise<void> {
     if (this.#violation !== undefined) return Promise.reject(this.#violation)
-    let check = this.#checks.get(store)
-    if (check === undefined) {
-      check = this.#check(store).finally(() => this.#checks.delete(store))
-      this.#checks.set(store, check)
-    }
-    return check
+    return this.#checks.getOrInsertComputed(store, () =>
+      this.#check(store).finally(() => this.#checks.delete(store)),
+    )
   }
 
   async #check(other: string): Promise<void> {
@@ -102,7 +98,7 @@ export class Ownership {
     this.#violation ??= new StartupError(
       `the topics ${this.#topicPrefix}.* hold writes for another store, which were left in nsqd. Check --data-path and --postgres-url; to move to PostgreSQL, run "tsq feeds migrate" first. If that store is lost, --adopt-store=${other} applies its writes to this one`,
     )
-    this.#violate(this.#violation)
+    this.#violated.resolve(this.#violation)
     throw this.#violation
   }
 

@@ -34,10 +34,12 @@ interface Presence {
 const OBJECTION_TIMEOUT_MS = 300
 
 export class PrefixClaim implements AsyncDisposable {
+  readonly #settled = Promise.withResolvers<void>()
   /** Resolves when no other process has objected in time. */
-  readonly settled: Promise<void>
+  readonly settled = this.#settled.promise
+  readonly #lost = Promise.withResolvers<StartupError>()
   /** Resolves when another process turns out to hold the prefix, which can also happen after `settled`. */
-  readonly lost: Promise<StartupError>
+  readonly lost = this.#lost.promise
   readonly #topicPrefix: string
   readonly #topic: string
   readonly #sharedId: string | undefined
@@ -46,15 +48,11 @@ export class PrefixClaim implements AsyncDisposable {
   readonly #consumer: Consumer
   #isSettled = false
   #timer: NodeJS.Timeout | undefined
-  #settle!: () => void
-  #lose!: (error: StartupError) => void
 
   constructor({ nsqd, login, topicPrefix, sharedId, logger }: PrefixClaimOptions) {
     this.#sharedId = sharedId
     this.#topicPrefix = topicPrefix
     this.#topic = `${topicPrefix}.processes#ephemeral`
-    this.settled = new Promise((resolve) => (this.#settle = resolve))
-    this.lost = new Promise((resolve) => (this.#lose = resolve))
     this.#producers = nsqd.map(
       (one) => new Producer({ ...RECONNECTING, nsqd: one, ...login, logger }),
     )
@@ -108,7 +106,7 @@ export class PrefixClaim implements AsyncDisposable {
       // Our own announcement has arrived, so the other processes have it too.
       this.#timer ??= setTimeout(() => {
         this.#isSettled = true
-        this.#settle()
+        this.#settled.resolve()
       }, OBJECTION_TIMEOUT_MS)
     } else if (this.#takesPrecedence(other)) this.#announce()
     else this.#yieldTo(other)
@@ -120,7 +118,7 @@ export class PrefixClaim implements AsyncDisposable {
 
   #yieldTo({ who }: Presence): void {
     clearTimeout(this.#timer)
-    this.#lose(
+    this.#lost.resolve(
       new StartupError(
         `a tsq feeds with another store uses the topics ${this.#topicPrefix}.*: ${who}. Stop it, or set a different --topic-prefix`,
       ),

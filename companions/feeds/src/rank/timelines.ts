@@ -188,7 +188,7 @@ export class Timelines {
       // The rest is synchronous, so no write can intervene.
       this.#loads.delete(load)
       for (const { use } of waiters) use(timeline)
-      const isStale = load.isStale || [...load.posted].some((one) => timeline.pulled.has(one))
+      const isStale = load.isStale || !load.posted.isDisjointFrom(timeline.pulled)
       if (isStale || !isComplete) this.#release(timeline)
       else this.#keep(feed, timeline)
       if (load.isInvalidated) for (const { id } of timeline.entries) this.columns.forget(id)

@@ -107,7 +107,7 @@ export class Scorer {
 
   /** Whether the timeline was recently read with this ranking. */
   isUsedFor({ windows }: Timeline): boolean {
-    return [...windows.values()].some(({ ranking }) => ranking === this.ranking)
+    return windows.values().some(({ ranking }) => ranking === this.ranking)
   }
 
   #countMissing(slots: Int32Array, scores: Float64Array): void {

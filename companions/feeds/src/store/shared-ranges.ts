@@ -18,8 +18,6 @@ export class SharedRanges implements StoreReads {
 
   range(range: Range): Promise<Entry[]> {
     const bounds = textOfRange(range)
-    const entries = this.#ranges.get(bounds) ?? this.#store.range(range)
-    this.#ranges.set(bounds, entries)
-    return entries
+    return this.#ranges.getOrInsertComputed(bounds, () => this.#store.range(range))
   }
 }

@@ -216,7 +216,7 @@ export class Masking {
         ...this.#cookieHeaders,
       ]),
       'values that look generated, and may be credentials, are in clear text (--redact masks a field)':
-        new Set([...this.#keyNames].filter((name) => !this.#leaks.has(name))),
+        this.#keyNames.difference(this.#leaks),
     }
     return [
       ...Object.entries(counts).flatMap(([text, n]) => (n > 0 ? [`${text}: ${whole(n)}`] : [])),

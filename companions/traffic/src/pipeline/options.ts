@@ -183,7 +183,7 @@ export function clocksAhead(
   files: readonly string[],
 ): ReadonlyMap<string, number> {
   const clocks = new Map(given.map(parseClock))
-  const unknown = [...clocks.keys()].find((path) => !files.includes(path))
+  const unknown = clocks.keys().find((path) => !files.includes(path))
   if (unknown === undefined) return clocks
   throw new Error(`--clock-ahead names ${unknown}, which is not one of the captures`)
 }

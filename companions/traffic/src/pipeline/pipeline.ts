@@ -155,7 +155,7 @@ export class Pipeline {
     }
     const { unknownLinks, packets } = this.#sniffer.packets
     if (unknownLinks.size > 0) this.#hasFailed = true
-    if (packets > 0 && [...unknownLinks.values()].reduce((sum, n) => sum + n, 0) === packets) {
+    if (packets > 0 && unknownLinks.values().reduce((sum, n) => sum + n, 0) === packets) {
       throw new Error(this.account.problems.join('; '))
     }
   }

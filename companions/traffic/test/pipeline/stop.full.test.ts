@@ -19,8 +19,7 @@ test(
     const ports = [Number(server.address.split(':')[1])]
     const values = withDefaults(captureOptions, { protocol: 'http', ports })
     let [count, isCapturing] = [0, false]
-    let resume!: () => void
-    const resumed = new Promise<void>((resolve) => (resume = resolve))
+    const { promise: resumed, resolve: resume } = Promise.withResolvers<void>()
     const pipeline = new Pipeline({
       command: 'tsq',
       values,

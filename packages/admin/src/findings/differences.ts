@@ -2,7 +2,7 @@
 
 import { isRecordTopic } from '@tsq/protocol'
 
-import { finding, groupBy, listed, topicLink } from './finding.ts'
+import { finding, listed, topicLink } from './finding.ts'
 import { Expectations } from './flow/expectations.ts'
 import { linkOf, nameOf, targetOf, type TopicFinding } from './flow/observed.ts'
 import type { NodeReport, TopicReport } from './report.ts'
@@ -74,7 +74,7 @@ function copiesByTopic(nodes: readonly NodeReport[]): Map<string, Copy[]> {
   const copies = nodes.flatMap((node) =>
     Array.from(node.topics.values(), (report) => ({ node, report })),
   )
-  return groupBy(copies, ({ report }) => report.topic_name)
+  return Map.groupBy(copies, ({ report }) => report.topic_name)
 }
 
 function addressesOf(copies: readonly Copy[]): string[] {
@@ -177,7 +177,7 @@ function settingsFindings(
   all: readonly Copy[],
   expectations: Expectations,
 ): TopicFinding[] {
-  const groups = groupBy(all, ({ report }) => report.settings_fingerprint)
+  const groups = Map.groupBy(all, ({ report }) => report.settings_fingerprint)
   if (groups.size === 1) return []
   const [, ...smaller] = [...groups.values()].toSorted((a, b) => b.length - a.length)
   const differing = addressesOf(groups.get(undefined) ?? smaller.flat())
@@ -217,7 +217,7 @@ function differingNames(reports: readonly TopicReport[]): string[] {
  * @param names `name` or `channel/name`.
  */
 function commandsFor(topic: string, names: readonly string[]): string {
-  const byChannel = groupBy(names, (name) => name.slice(0, Math.max(name.indexOf('/'), 0)))
+  const byChannel = Map.groupBy(names, (name) => name.slice(0, Math.max(name.indexOf('/'), 0)))
   return Array.from(byChannel, ([channel, some]) => {
     const { kind, target } = targetOf({ topic, channel })
     const values = some.map((name) => `${name.slice(name.indexOf('/') + 1)}=<value>`)

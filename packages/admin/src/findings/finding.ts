@@ -77,16 +77,20 @@ export function bySeverity(findings: readonly Finding[]): Finding[] {
 
 /** Sums up the findings of each code and level that exceed the limit, so notices never displace an error. Ongoing ones come first. */
 export function limited(findings: readonly (Finding & { readonly topic?: string })[]): Finding[] {
-  return [...groupBy(findings, ({ code, level }) => `${code} ${level}`).values()].flatMap((all) => {
-    const kind = all.toSorted((a, b) => Number(b.isOngoing === true) - Number(a.isOngoing === true))
-    const left = kind.slice(MAX_PER_KIND)
-    if (left.length === 0) return kind
-    const { code, level } = left[0]!
-    const topics = listed([...new Set(left.flatMap(({ topic }) => topic ?? []))])
-    const cause = `${left.length} more findings like ${code} are not shown${topics && `, for ${topics}`}`
-    const rest = withCommonAdvice({ code, level, cause }, { advice: 'more' })
-    return [...kind.slice(0, MAX_PER_KIND), rest]
-  })
+  return [...Map.groupBy(findings, ({ code, level }) => `${code} ${level}`).values()].flatMap(
+    (all) => {
+      const kind = all.toSorted(
+        (a, b) => Number(b.isOngoing === true) - Number(a.isOngoing === true),
+      )
+      const left = kind.slice(MAX_PER_KIND)
+      if (left.length === 0) return kind
+      const { code, level } = left[0]!
+      const topics = listed([...new Set(left.flatMap(({ topic }) => topic ?? []))])
+      const cause = `${left.length} more findings like ${code} are not shown${topics && `, for ${topics}`}`
+      const rest = withCommonAdvice({ code, level, cause }, { advice: 'more' })
+      return [...kind.slice(0, MAX_PER_KIND), rest]
+    },
+  )
 }
 
 export const HOUR_MS = 3_600_000
@@ -125,16 +129,6 @@ export function waitText(ms: number): string {
   if (ms >= 2 * HOUR_MS) return `${Math.floor(ms / HOUR_MS)} hours`
   const seconds = Math.round(ms / 1_000)
   return seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`
-}
-
-export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K, T[]> {
-  const groups = new Map<K, T[]>()
-  for (const item of items) {
-    const group = groups.get(keyOf(item))
-    if (group === undefined) groups.set(keyOf(item), [item])
-    else group.push(item)
-  }
-  return groups
 }
 
 /** A check that could not be made. It leaves the exit code alone, but the cluster is not called healthy. */

@@ -1,7 +1,7 @@
 // Compares NATS's members with the servers that run.
 
 import type { Members } from '../responses/stats/index.ts'
-import { finding, type Finding, groupBy, listed } from './finding.ts'
+import { finding, type Finding, listed } from './finding.ts'
 import type { NodeReport } from './report.ts'
 
 type Nodes = readonly Pick<NodeReport, 'replication'>[]
@@ -65,7 +65,7 @@ export function sharedNamesOf(nodes: Nodes): SharedName[] {
     const reached = (replication?.diagnosis?.servers ?? []).filter(
       ({ name, id }) => name !== undefined && id !== undefined,
     )
-    return [...groupBy(reached, ({ name }) => name!)]
+    return [...Map.groupBy(reached, ({ name }) => name!)]
       .filter(([, links]) => new Set(links.map(({ id }) => id)).size > 1)
       .map(([name, links]) => ({ name, addresses: links.map(({ address }) => address) }))
   })

@@ -3,7 +3,7 @@
 import { formatSize } from '@tsq/protocol'
 
 import type { CatchUp, NatsServerSnapshot } from '../responses/stats/index.ts'
-import { finding, type Finding, groupBy, listed, notChecked } from './finding.ts'
+import { finding, type Finding, listed, notChecked } from './finding.ts'
 import type { NodeReport } from './report.ts'
 import { certificateFindings, isAlmostFull } from './resources.ts'
 import { natsSpaceAdvice } from './space.ts'
@@ -19,7 +19,7 @@ export function natsServersOf(nodes: Nodes): NatsServerSnapshot[] {
         Number(a.synced === undefined) - Number(b.synced === undefined) ||
         (a.age_ms ?? Number.MAX_VALUE) - (b.age_ms ?? Number.MAX_VALUE),
     )
-  return Array.from(groupBy(reports, ({ name }) => name).values(), ([best]) => best!).toSorted(
+  return Array.from(Map.groupBy(reports, ({ name }) => name).values(), ([best]) => best!).toSorted(
     (a, b) => a.name.localeCompare(b.name),
   )
 }

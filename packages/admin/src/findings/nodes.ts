@@ -8,7 +8,6 @@ import {
   type Details,
   finding,
   type Finding,
-  groupBy,
   listed,
   nodeLink,
   waitText,
@@ -107,7 +106,7 @@ export function nodeFindings(report: NodeReport): Finding[] {
   const unsaved = (node?.unsaved_files ?? []).filter(
     ({ code }) => !isFailing || code !== errorCode || PER_FILE_CODES.has(code),
   )
-  for (const [code, files] of groupBy(unsaved, (file) => file.code)) {
+  for (const [code, files] of Map.groupBy(unsaved, (file) => file.code)) {
     const names = listed(files.map(({ topic, what }) => `${what} of topic ${topic}`))
     add('STATE_UNSAVED', {
       cause: `${address} cannot save ${names}, so a restart would lose the latest changes and deliver finished messages again: ${files[0]!.error}.`,

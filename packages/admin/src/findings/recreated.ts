@@ -1,6 +1,6 @@
 // Topics that clients have created again after a deletion, and that lack their former settings.
 
-import { finding, type Finding, groupBy, listed, topicLink, waitText } from './finding.ts'
+import { finding, type Finding, listed, topicLink, waitText } from './finding.ts'
 import type { NodeReport } from './report.ts'
 
 export function recreatedFinding(nodes: readonly NodeReport[], topic: string): Finding {
@@ -27,7 +27,7 @@ function commandsFor(
   rows: readonly string[],
   channels: readonly string[],
 ): string[] {
-  const groups = groupBy(rows, channelOf)
+  const groups = Map.groupBy(rows, channelOf)
   // The finding ends with the last setting, so the channels that have none come first.
   const plain = channels.filter((channel) => !groups.has(channel))
   const create = (channel: string): string => `tsq channel create ${topic} ${shellWord(channel)}`

@@ -1,7 +1,7 @@
 // Compares what discovery lists with the nodes that have responded.
 
 import { httpAddressOf, type NodeInfo } from '../node-info.ts'
-import { finding, type Finding, groupBy, limited, listed, waitText } from './finding.ts'
+import { finding, type Finding, limited, listed, waitText } from './finding.ts'
 import type { NodeReport } from './report.ts'
 
 /** The response of one nsqlookupd. */
@@ -45,7 +45,7 @@ function leftFinding(node: string, ageMs: number, isReplicated: boolean): Findin
 function sharedAddressFindings(listings: readonly Listing[]): Finding[] {
   const shared = new Map(
     listings.flatMap(({ nodes }) =>
-      [...groupBy(nodes, httpAddressOf)].filter(([, all]) => all.length > 1),
+      [...Map.groupBy(nodes, httpAddressOf)].filter(([, all]) => all.length > 1),
     ),
   )
   return Array.from(shared, ([address, all]) =>

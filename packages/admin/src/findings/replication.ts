@@ -15,7 +15,6 @@ import {
   type Details,
   finding,
   type Finding,
-  groupBy,
   listed,
   MAX_NAMED,
   nodeLink,
@@ -91,7 +90,7 @@ export function replicationFindings(
     ...drainedFindings(foreign, nameOf, isResponding),
     ...unreplicatedFindings(reports, nameOf),
     ...reports.flatMap(({ address, adopted }) =>
-      [...groupBy(adopted, ({ from }) => from)].map(([from, streams]): Finding => {
+      [...Map.groupBy(adopted, ({ from }) => from)].map(([from, streams]): Finding => {
         const progress = adoptionProgress(nameOf(address), streams)
         const missing = describeLocal(from)
         const isDone = progress.level === 'done' && missing === ''
@@ -315,7 +314,7 @@ function drainedFindings(
   nameOf: NameOf,
   isResponding: (address: string) => boolean,
 ): Finding[] {
-  return [...groupBy(streams, ({ from }) => from)]
+  return [...Map.groupBy(streams, ({ from }) => from)]
     .filter(([from, all]) => all.every(isDrained) && !isResponding(from))
     .map(([from]) =>
       finding('ADOPTION', {
@@ -351,11 +350,11 @@ function silentFindings(
       .filter(({ home, why }) => !adoptedNames.has(home) && why !== 'damaged')
       .map((stream) => ({ ...stream, reporter: address })),
   )
-  return [...groupBy(waiting, ({ from }) => from)].map(([from, streams]): Finding => {
+  return [...Map.groupBy(waiting, ({ from }) => from)].map(([from, streams]): Finding => {
     const name = nameOf(from)
     // A node has several streams if it had adopted others.
     const sizes = new Map(streams.map(({ home, bytes }) => [home, bytes]))
-    const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0)
+    const bytes = sizes.values().reduce((sum, size) => sum + size, 0)
     const messages = `replicated messages (${formatSize(bytes)})`
     const soonest = (...reasons: string[]): string | undefined => {
       const due = streams.flatMap(({ why, due_ms: ms }) => (reasons.includes(why) ? [ms ?? 0] : []))

@@ -5,7 +5,6 @@ import {
   DAY_MS,
   finding,
   type Finding,
-  groupBy,
   HOUR_MS,
   listed,
   notChecked,
@@ -36,7 +35,7 @@ export function resourceFindings(nodes: readonly NodeReport[]): Finding[] {
     ...fillingFindings(nodes),
     ...unknownSpaceFindings(nodes),
     ...nodes.flatMap(logFindings),
-    ...[...groupBy(certificates, ({ flag }) => flag)].flatMap(([flag, all]) =>
+    ...[...Map.groupBy(certificates, ({ flag }) => flag)].flatMap(([flag, all]) =>
       certificateFindings(`The certificate in --${flag}`, all, 'nsqd'),
     ),
   ]

@@ -3,7 +3,7 @@
 import { formatSize, isRecordTopic } from '@tsq/protocol'
 
 import type { NodeSnapshot } from '../responses/stats/index.ts'
-import { type Choice, countText, groupBy } from './finding.ts'
+import { type Choice, countText } from './finding.ts'
 import type { NodeReport } from './report.ts'
 import type { DISK_SPACE_ADVICE, NATS_SPACE_ADVICE } from './table.ts'
 
@@ -47,7 +47,7 @@ function holderAdvice(
   nodes: readonly NodeReport[],
   sizes: readonly TopicSize[],
 ): Choice<typeof NATS_SPACE_ADVICE> {
-  const [parts = []] = [...groupBy(sizes, ({ topic }) => topic).values()].toSorted(
+  const [parts = []] = [...Map.groupBy(sizes, ({ topic }) => topic).values()].toSorted(
     (a, b) => bytesOf(b) - bytesOf(a),
   )
   const bytes = bytesOf(parts)
@@ -58,7 +58,7 @@ function holderAdvice(
   if (sum(kept, (one) => one.kept_bytes) > bytes / 2)
     return { advice: 'kept', ...facts, setting: kept[0]!.kept_by }
   const largest = nodes.flatMap(({ topics }) => topics.get(facts.topic) ?? [])
-  const channels = groupBy(
+  const channels = Map.groupBy(
     largest.flatMap((one) => one.channels),
     ({ name }) => name,
   )

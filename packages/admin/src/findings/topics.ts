@@ -2,7 +2,7 @@
 
 import type { PartitionSummary } from '../api/types.ts'
 import { mergePartitions, partitionSummaries } from '../stats/partitions.ts'
-import { finding, type Finding, limited, groupBy, listed, topicLink, waitText } from './finding.ts'
+import { finding, type Finding, limited, listed, topicLink, waitText } from './finding.ts'
 import { Expectations } from './flow/expectations.ts'
 import { recreatedFinding } from './recreated.ts'
 import type { NodeReport, TopicReport } from './report.ts'
@@ -185,7 +185,7 @@ function standbyFindings(nodes: readonly NodeReport[]): Finding[] {
       ),
     ),
   )
-  return Array.from(groupBy(behind, ({ shard }) => shard).values(), (group): Finding => {
+  return Array.from(Map.groupBy(behind, ({ shard }) => shard).values(), (group): Finding => {
     const { leader, topic, shard, state, address, lag_ms: lagMs, error } = group[0]!
     const name = `shard ${shard} (${listed([...new Set(group.map((one) => one.topic))])})`
     const link = topicLink(topic)
@@ -214,7 +214,7 @@ export function resizeFindings(
     .flatMap(({ topic_name: topic, resize }) => (resize ? [{ topic, ...resize }] : []))
     .toSorted((a, b) => b.paused_ms - a.paused_ms)
   return Array.from(
-    groupBy(changes, ({ topic }) => topic),
+    Map.groupBy(changes, ({ topic }) => topic),
     ([topic, [change]]) =>
       finding('RESIZING', {
         cause: `topic ${topic} is changing from ${change!.from} to ${change!.to} partitions: publishes have been refused for ${waitText(change!.paused_ms)}, and will be for up to ${waitText(change!.left_ms)} more`,
@@ -292,7 +292,7 @@ export function scheduleFindings(nodes: readonly NodeReport[]): Finding[] {
     .flatMap((node) => node.failing_schedules ?? [])
   return limited(
     Array.from(
-      groupBy(failing, ({ name, of_queue: isOfQueue }) => `${name} ${isOfQueue}`),
+      Map.groupBy(failing, ({ name, of_queue: isOfQueue }) => `${name} ${isOfQueue}`),
       ([, [one]]) => {
         const { name, topic, error, of_queue: isOfQueue } = one!
         if (isOfQueue === true) {

@@ -32,12 +32,7 @@ export function mergeTopic(name: string, nodes: readonly TopicStats[]): TopicSta
 
 /** Merges the channels of several nodes by name, sorted. */
 export function mergeChannels(channels: readonly ChannelStats[]): ChannelStats[] {
-  const byName = new Map<string, ChannelStats[]>()
-  for (const channel of channels) {
-    const same = byName.get(channel.channel_name)
-    if (same === undefined) byName.set(channel.channel_name, [channel])
-    else same.push(channel)
-  }
+  const byName = Map.groupBy(channels, (channel) => channel.channel_name)
   return [...byName.values()]
     .map((nodes) => mergeChannel(nodes))
     .toSorted((a, b) => compareText(a.channel_name, b.channel_name))

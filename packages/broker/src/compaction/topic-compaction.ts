@@ -280,7 +280,7 @@ export class TopicCompaction {
     // Unread segments expire by their newest message, so merging would keep older ones beyond `ttl`.
     const mayExpire =
       segment.endSequence > live.firstUndelivered &&
-      [...this.#topic.channels.values()].some(({ usage }) => usage.ttlMs < Infinity)
+      this.#topic.channels.values().some(({ usage }) => usage.ttlMs < Infinity)
     return (
       !mayExpire &&
       list[list.indexOf(segment) - 1] === sources.at(-1) &&

@@ -29,9 +29,7 @@ export function recoverDeadLetters(topics: readonly TopicPart[]): void {
     forEachDeadLetter(dead.log, dead.level.ackAfter === 'fsync', (from, id, sequence) => {
       if (!letters.has(from)) letters.set(from, { log: dead.log, sequences: [] })
       letters.get(from)!.sequences.push(sequence)
-      const ids = byFrom.get(from)
-      if (ids === undefined) byFrom.set(from, [id])
-      else ids.push(id)
+      byFrom.getOrInsert(from, []).push(id)
     })
   }
   if (byFrom.size === 0) return

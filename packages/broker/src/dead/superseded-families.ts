@@ -50,9 +50,7 @@ export class SupersededFamilies {
     const parent = parentOf(frame)
     if (parent === undefined) return false
     const publishId = unescaped(headerTextOf(frame, PARENT) ?? parent)
-    const isSuperseded = this.#known.get(parent) ?? this.#isSuperseded(parent, publishId)
-    this.#known.set(parent, isSuperseded)
-    return isSuperseded
+    return this.#known.getOrInsertComputed(parent, () => this.#isSuperseded(parent, publishId))
   }
 
   #isSuperseded(parent: string, publishId: string): boolean {

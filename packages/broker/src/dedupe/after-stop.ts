@@ -35,7 +35,7 @@ export function isBehindInKey(
   const { bytes, start, hasHeaders } = frame
   const at = start + MESSAGE_BODY_OFFSET
   const ownBody = hasHeaders ? at + extensionBytesAt(bytes, at) : at
-  return [...channels.values()].every(({ admin, settings: { orderBy } }) => {
+  return channels.values().every(({ admin, settings: { orderBy } }) => {
     if (!admin.isRunning(running)) return true
     if (orderBy === 'off') return false
     const reader = new PairReader(orderBy, 0)

@@ -221,8 +221,7 @@ export class StoredFamilies {
     this.#returned = []
     for (const retry of returned) {
       if (retry.parent <= 0) continue
-      const retries = this.#retries.get(retry.parent) ?? new Map<number, Retry>()
-      this.#retries.set(retry.parent, retries.set(retry.sequence, retry))
+      this.#retries.getOrInsertComputed(retry.parent, () => new Map()).set(retry.sequence, retry)
       this.#retriedById.set(retry.parentId, retry.parent)
     }
     for (const channel of this.#part.channels.values()) {

@@ -259,7 +259,7 @@ export function previewSeek(
       const omitted = source === channel ? 0 : one.removals.countPendingIn(source)
       messages += source.pendingCount - omitted
     }
-    if (channel === undefined && [...one.channels.keys()].every(isWatchingName)) {
+    if (channel === undefined && one.channels.keys().every(isWatchingName)) {
       // A topic without channels keeps its messages for the first one.
       unread += countReplayed(one, one.releasedSequence, Math.min(from, one.reachableSequence))
     } else if (channel !== undefined) {

@@ -32,15 +32,15 @@ export class AdoptedTopics extends MountedDataPath {
   readonly replicator: Replicator | undefined
   readonly refusal = new PublishFailure('other', 'adopted topics take no publishes')
   readonly ownRefusal = this.refusal
+  readonly #opened = Promise.withResolvers<void>()
   /** Resolves once all topics are open, or when this is closed. */
-  readonly opened: Promise<void>
+  readonly opened = this.#opened.promise
   /** Called once, when all messages are settled. */
   onSettled: (() => void) | undefined
   readonly #store: TopicFolders
   readonly #hasFollowedCatalog: boolean
   readonly #slicer = TimeSlicer.paced(this.clock)
   #cancelTimer: (() => void) | undefined
-  #resolveOpened = (): void => undefined
   #closing: Promise<void> | undefined
 
   /**
@@ -62,7 +62,6 @@ export class AdoptedTopics extends MountedDataPath {
       this.folders.set(folder.name, folder)
     }
     own.mounts.add(this)
-    this.opened = new Promise((resolve) => (this.#resolveOpened = resolve))
     this.#slicer.start(
       this.#openAll(),
       () => this.#allTried(),
@@ -122,7 +121,7 @@ export class AdoptedTopics extends MountedDataPath {
   }
 
   #resolveIfOpen(): void {
-    if (this.openParts.size === this.folders.size) this.#resolveOpened()
+    if (this.openParts.size === this.folders.size) this.#opened.resolve()
   }
 
   /** The pending messages of the open topics, counted once per channel. */
@@ -179,7 +178,7 @@ export class AdoptedTopics extends MountedDataPath {
     this.unmount()
     this.#slicer.stop()
     this.#cancelTimer?.()
-    this.#resolveOpened()
+    this.#opened.resolve()
     for (const topic of this.openParts.values()) {
       try {
         await topic.close()

@@ -19,7 +19,7 @@ export function groupLogs(names: readonly TopicName[]): TopicName[][] {
   const byPrefix = new Map<string, TopicName[]>()
   for (const name of sorted) {
     const prefix = `${name}.`.slice(0, KEPT_BYTES)
-    byPrefix.set(prefix, [...(byPrefix.get(prefix) ?? []), name])
+    byPrefix.getOrInsert(prefix, []).push(name)
   }
   for (const kept of sorted.filter(isKeptTopic)) {
     const ends = [...Array.from(kept.matchAll(/\./g), ({ index }) => index + 1), KEPT_BYTES]

@@ -16,8 +16,7 @@ export class ListedSegments {
 
   /** For a segment that no channel needs. Becomes false once each channel has saved its state as of the first call. */
   isListed(segment: Segment): boolean {
-    const wait = this.#waits.get(segment) ?? this.#beginWait(segment)
-    this.#waits.set(segment, wait)
+    const wait = this.#waits.getOrInsertComputed(segment, () => this.#beginWait(segment))
     return wait.left > 0
   }
 

@@ -148,9 +148,9 @@ export class TopicSaver {
 
   get #isIdle(): boolean {
     if (this.unsaved.size > 0 || this.#removals.size > 0) return false
-    return [...this.#topic.channels.values()].every(
-      (channel) => !channel.checkpoints.isUnsaved && isSmall(channel),
-    )
+    return this.#topic.channels
+      .values()
+      .every((channel) => !channel.checkpoints.isUnsaved && isSmall(channel))
   }
 
   /**

@@ -67,7 +67,7 @@ function hasIds({ intake, traits }: EmptiedPart): boolean {
 
 function isOnlyChannel(part: EmptiedPart, channel: ChannelLog): boolean {
   if (!keepsIds(part, channel)) return false
-  return [...part.channels.values()].every((one) => one === channel || !keepsIds(part, one))
+  return part.channels.values().every((one) => one === channel || !keepsIds(part, one))
 }
 
 /** Unread messages are taken as ranges, so their number does not matter. */

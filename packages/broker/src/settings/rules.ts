@@ -146,6 +146,6 @@ function whyNoMatch(match: string): string | undefined {
 
 /** `*` stands for any characters. */
 function patternOf(match: string): RegExp {
-  const parts = match.split('*').map((text) => text.replace(/[^\w-]/g, '\\$&'))
+  const parts = match.split('*').map((text) => RegExp.escape(text))
   return new RegExp(`^${parts.join('.*')}$`)
 }

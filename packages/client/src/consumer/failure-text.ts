@@ -1,6 +1,5 @@
 // What a dead letter says about a failure. Neither function throws, whatever a handler has thrown.
 
-import { types } from 'node:util'
 import { asError, isObject, truncateReqError } from '@tsq/protocol'
 
 const MAX_CAUSES = 8
@@ -55,7 +54,7 @@ function causesOf(reason: unknown): unknown[] {
 
 /** Also one of another realm, as under Jest. */
 function isError(value: unknown): value is Error {
-  return value instanceof Error || types.isNativeError(value)
+  return value instanceof Error || Error.isError(value)
 }
 
 function isAggregate(error: Error): error is AggregateError {

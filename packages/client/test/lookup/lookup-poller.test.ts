@@ -220,8 +220,7 @@ test('while nothing is found, it polls at least every four seconds', async (t) =
 test('a silent nsqlookupd does not hold back the nodes that another has listed', async (t) => {
   t.mock.timers.enable({ apis: ['setInterval'] })
   const results: string[][] = []
-  let answerLate!: (nodes: string[]) => void
-  const late = new Promise<string[]>((resolve) => (answerLate = resolve))
+  const { promise: late, resolve: answerLate } = Promise.withResolvers<string[]>()
   const lookupds = ['10.0.0.1:4161', '10.0.0.2:4161'].map((text) => parseLookupdAddress(text))
   const poller = new LookupPoller(lookupds, {
     intervalMs: 60_000,

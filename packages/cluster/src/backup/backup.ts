@@ -66,9 +66,9 @@ class ClusterBackup {
       const before = topics
       yield* this.#allShards(Array.from(before.values(), ({ entry }) => entry))
       topics = await readEntries(context, catalog, TOPICS)
-      const changed = [...topics.values()].find(({ entry }) =>
-        wasRearranged(before.get(entry.name)?.entry, entry),
-      )
+      const changed = topics
+        .values()
+        .find(({ entry }) => wasRearranged(before.get(entry.name)?.entry, entry))
       if (changed === undefined) {
         this.#checkPartitions(before, topics)
         this.#checkEntries(topics)

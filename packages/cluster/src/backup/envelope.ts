@@ -97,9 +97,7 @@ export class BackupReader {
 
   /** Like {@link content}, in one piece. */
   async whole(bytes: number): Promise<Buffer> {
-    const chunks: Buffer[] = []
-    for await (const chunk of this.content(bytes)) chunks.push(chunk)
-    return Buffer.concat(chunks)
+    return Buffer.concat(await Array.fromAsync(this.content(bytes)))
   }
 
   /** Returns false at the end of the source. */

@@ -246,7 +246,7 @@ class ClusterRestore {
     const step = this.#stepOf(topic, live)
     if (this.#options.replaces || step === 'skip') return false
     if (step === 'begin' && live?.layout !== undefined) return true
-    return [...topic.logs.keys()].some((shard) => this.#placeOf(topic, shard, live) === 'occupied')
+    return topic.logs.keys().some((shard) => this.#placeOf(topic, shard, live) === 'occupied')
   }
 
   /** Whether the restore would discard messages that the topic has now. */
@@ -282,7 +282,7 @@ class ClusterRestore {
     } else if (step === 'skip') {
       const but = topic.schedules.length > 0 ? ', except for its schedules' : ''
       const text = `topic ${name} was not restored${but}: it has been partitioned since the backup`
-      if ([...logs.values()].some(mayHavePending)) this.#problems.push(text)
+      if (logs.values().some(mayHavePending)) this.#problems.push(text)
       else this.#notes.add(text)
     }
     return step !== 'skip'

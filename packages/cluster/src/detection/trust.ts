@@ -102,7 +102,7 @@ export class Trust {
   stallsMost(name: string, nowMs: number): boolean {
     if (!this.keepsStalling(name, nowMs)) return false
     const count = (one: string): number => this.#recentReturns(one, nowMs).length
-    return [...this.#returns.keys()].every((one) => one === name || 2 * count(one) <= count(name))
+    return this.#returns.keys().every((one) => one === name || 2 * count(one) <= count(name))
   }
 
   /** The machine that stalls most, if it has also failed within the length of a first probation. */

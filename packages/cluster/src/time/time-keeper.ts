@@ -131,7 +131,7 @@ export class TimeKeeper {
   get #isConfirmed(): boolean {
     const ownMs = this.#ownReading.systemOffsetMs
     const agrees = (one: Reading): boolean => agree(one.usedOffsetMs ?? one.systemOffsetMs, ownMs)
-    return this.#readings.size > 0 && [...this.#readings.values()].every(agrees)
+    return this.#readings.size > 0 && this.#readings.values().every(agrees)
   }
 
   #nextRound(): void {

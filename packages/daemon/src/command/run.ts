@@ -97,7 +97,7 @@ async function findCommand(
   const children = childrenOf(table, entry.name)
   const child = children.get(first)
   if (child !== undefined) return findCommand(table, child, rest)
-  const aliased = [...children.values()].find(({ alias }) => alias === first)
+  const aliased = children.values().find(({ alias }) => alias === first)
   if (aliased !== undefined) return { entry: aliased, argv: rest, isAliased: true }
   if (first === 'help' && !entry.load) return findCommand(table, entry, [...rest, '--help'])
   if (!first.startsWith('-')) return { entry, argv }

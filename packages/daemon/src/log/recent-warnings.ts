@@ -85,8 +85,7 @@ export class RecentWarnings {
   #put(entry: Entry): void {
     const { line, lasts } = entry
     const name = [line.level, line.about, line.before_restart, lasts !== undefined].join()
-    const group = this.#groups.get(name) ?? new Map<string, Entry>()
-    this.#groups.set(name, group)
+    const group = this.#groups.getOrInsertComputed(name, () => new Map())
     for (const [key, other] of group) if (!this.#isCurrent(other)) group.delete(key)
     // Events that differ only in numbers are similar. States are kept apart, since each ends by itself.
     const key = lasts === undefined ? line.text.replaceAll(/\d+/g, '0') : line.text

@@ -56,11 +56,9 @@ async function compress(
   const varying = { Vary: 'Accept-Encoding' }
   if (encoding === undefined) return reply.with(varying)
   const known = compressedOf[encoding]
-  let compressed = known.get(original)
-  if (compressed === undefined) {
-    compressed = encoding === 'gzip' ? gzipLater(body) : deflateLater(body)
-    known.set(original, compressed)
-  }
+  const compressed = known.getOrInsertComputed(original, () =>
+    encoding === 'gzip' ? gzipLater(body) : deflateLater(body),
+  )
   return reply.with({ ...varying, 'Content-Encoding': encoding }, await compressed)
 }
 

@@ -92,12 +92,7 @@ export class TopicState extends Aggregate {
   fullest: Aggregate = this
 
   channel(name: string): ChannelState {
-    let channel = this.channels.get(name)
-    if (channel === undefined) {
-      channel = new ChannelState(name)
-      this.channels.set(name, channel)
-    }
-    return channel
+    return this.channels.getOrInsertComputed(name, () => new ChannelState(name))
   }
 
   /** Also publishes the sums of its channels. */
@@ -139,12 +134,7 @@ export class ClusterState implements Round {
   endedAt = 0
 
   topic(name: string): TopicState {
-    let topic = this.topics.get(name)
-    if (topic === undefined) {
-      topic = new TopicState(name)
-      this.topics.set(name, topic)
-    }
-    return topic
+    return this.topics.getOrInsertComputed(name, () => new TopicState(name))
   }
 
   /** @param isEarly whether it is too soon for new rates; only depths and the like are updated. */

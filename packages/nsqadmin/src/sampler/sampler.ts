@@ -88,8 +88,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
   /** Whether an early sample has been requested. */
   #isRefreshRequested = false
   #isClosed = false
-  #endFirst = (): void => {}
-  readonly #first = new Promise<void>((resolve) => (this.#endFirst = resolve))
+  readonly #first = Promise.withResolvers<void>()
 
   constructor(options: SamplerOptions) {
     super()
@@ -158,13 +157,13 @@ export class Sampler extends EventEmitter<SamplerEvents> {
 
   /** Resolves when the first sample has ended. The request timeout limits each of its requests. */
   first(): Promise<void> {
-    return this.#first
+    return this.#first.promise
   }
 
   /** Waits for the sample in progress. The owner closes the connections to the cluster. */
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#endFirst()
+    this.#first.resolve()
     clearTimeout(this.#timer)
     await this.#sampling
   }
@@ -177,7 +176,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
       this.#isRefreshRequested = false
       this.#sampling = this.#sample().finally(() => {
         this.#sampling = undefined
-        this.#endFirst()
+        this.#first.resolve()
         this.#tookMs = performance.now() - started
         this.#endedAt = performance.now()
         this.#schedule(this.#isRefreshRequested ? this.#soonMs : this.#pauseMs)

@@ -67,12 +67,9 @@ export class HttpAuth {
   }
 
   #query(key: string, secret: Buffer, client: AuthClient): Promise<Grant> {
-    let pending = this.#pending.get(key)
-    if (pending === undefined) {
-      pending = this.#authenticate(key, secret, client).finally(() => this.#pending.delete(key))
-      this.#pending.set(key, pending)
-    }
-    return pending
+    return this.#pending.getOrInsertComputed(key, () =>
+      this.#authenticate(key, secret, client).finally(() => this.#pending.delete(key)),
+    )
   }
 
   async #authenticate(key: string, secret: Buffer, client: AuthClient): Promise<Grant> {

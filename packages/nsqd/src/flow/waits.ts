@@ -38,8 +38,7 @@ export class Waits {
 
   #waitedMs(part: TopicPart, channel: Channel | undefined, wallMs: number): number | undefined {
     const log = channel && part.channels.get(channel.name)
-    const backlog = this.#backlogs.get(log ?? part) ?? new Backlog(part.log)
-    this.#backlogs.set(log ?? part, backlog)
+    const backlog = this.#backlogs.getOrInsertComputed(log ?? part, () => new Backlog(part.log))
     return backlog.sample(oldestIn(part, log), wallMs)
   }
 }

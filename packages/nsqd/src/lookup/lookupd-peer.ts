@@ -49,12 +49,12 @@ export class LookupdPeer {
   readonly #serverName: string
   /** What the peer reported about itself when it was last connected. */
   info: LookupdInfo | undefined
+  readonly #firstAttempt = Promise.withResolvers<void>()
   /** Resolves when the first attempt to connect has succeeded or failed. */
-  readonly firstAttempt: Promise<void>
+  readonly firstAttempt = this.#firstAttempt.promise
   readonly #host: PeerHost
   readonly #logger: Logger
   readonly #random: () => number
-  #endFirstAttempt: () => void = () => undefined
   #socket: Socket | undefined
   #reader = new ResponseReader()
   #isLive = false
@@ -81,7 +81,6 @@ export class LookupdPeer {
     this.#host = host
     this.#logger = host.logger.child({ lookupd: address })
     this.#random = random
-    this.firstAttempt = new Promise((resolve) => (this.#endFirstAttempt = resolve))
   }
 
   get isLive(): boolean {
@@ -159,7 +158,7 @@ export class LookupdPeer {
     this.#isClosed = true
     this.#disconnect()
     this.#cancelRetry()
-    this.#endFirstAttempt()
+    this.#firstAttempt.resolve()
   }
 
   #identify(): void {
@@ -208,7 +207,7 @@ export class LookupdPeer {
     this.#queueHead = 0
     this.#queueLimit = this.#queue.length + MAX_BEHIND
     this.#logger.info(`connected, registering ${this.#queue.length} topics and channels`)
-    this.#endFirstAttempt()
+    this.#firstAttempt.resolve()
     this.#pingLater()
     this.#send()
   }
@@ -260,7 +259,7 @@ export class LookupdPeer {
     })
     this.#failures += 1
     this.#cancelRetry = this.#host.clock.after(delayMs, () => this.start())
-    this.#endFirstAttempt()
+    this.#firstAttempt.resolve()
   }
 
   #disconnect(): void {

@@ -65,8 +65,7 @@ export class PeerSettings {
   follow(topic: Topic): Promise<void> {
     if (topic.isEphemeral || topic.isReplicated) return Promise.resolve()
     const take = takerFor(topic)
-    let onNone!: () => void
-    const hasNone = new Promise<void>((resolve) => (onNone = resolve))
+    const { promise: hasNone, resolve: onNone } = Promise.withResolvers<void>()
     const first = this.#query(topic, take, onNone)
     void first
       .then((doubt) => (doubt === undefined ? undefined : this.#repeat(topic, take, doubt)))

@@ -117,14 +117,9 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
   /** Workers that start together share one declaration. */
   #declare(topic: TopicName, channel: ChannelName): Promise<void> {
     const key = `${topic} ${channel}`
-    let declaring = this.#declaring.get(key)
-    if (declaring === undefined) {
-      declaring = declareDefaults(this.host, topic, channel).finally(() =>
-        this.#declaring.delete(key),
-      )
-      this.#declaring.set(key, declaring)
-    }
-    return declaring
+    return this.#declaring.getOrInsertComputed(key, () =>
+      declareDefaults(this.host, topic, channel).finally(() => this.#declaring.delete(key)),
+    )
   }
 
   #checkAdmission(): void {

@@ -90,7 +90,7 @@ export class CatchUp {
   }
 
   #keepsTooMuch(): boolean {
-    const bytes = [...this.#waiting.keys()].reduce((sum, one) => sum + one.stats().messageBytes, 0)
+    const bytes = this.#waiting.keys().reduce((sum, one) => sum + one.stats().messageBytes, 0)
     return bytes >= MAX_KEPT_BYTES || isFull(this.#options.broker.failure())
   }
 

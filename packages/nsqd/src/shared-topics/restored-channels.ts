@@ -1,7 +1,6 @@
 // A restored node cannot know which channels it has had since its backup. Missing one would lose
 // messages, so it also takes those that consumers have created on the other nodes.
 
-import { groupBy } from '@tsq/admin'
 import type { Topic } from '@tsq/broker'
 import { type ChannelName, isEphemeralName, parseChannelName } from '@tsq/protocol'
 
@@ -37,7 +36,7 @@ export class RestoredChannels {
   async query(signal: AbortSignal, isRepeated: boolean): Promise<boolean> {
     const { channels, isComplete } = await this.#options.query(signal, isRepeated)
     const durable = channels.filter(({ channel }) => !isEphemeralName(channel))
-    this.#byTopic = groupBy(durable, ({ topic }) => topic)
+    this.#byTopic = Map.groupBy(durable, ({ topic }) => topic)
     return isComplete
   }
 
@@ -48,7 +47,7 @@ export class RestoredChannels {
   ): AsyncGenerator<[ChannelName, Answer | undefined]> {
     const all = this.#byTopic.get(topic.name) ?? []
     const nodeCount = new Set(all.map(({ node }) => node)).size
-    for (const [text, copies] of groupBy(all, ({ channel }) => channel)) {
+    for (const [text, copies] of Map.groupBy(all, ({ channel }) => channel)) {
       if (this.#options.foreignChannels?.has(`${topic.name}/${text}`) === true) continue
       const name = parseChannelName(text)
       const holders = new Set(copies.map(({ node }) => node)).size

@@ -60,11 +60,11 @@ export class Lags {
   }
 
   #lag(of: ChannelLog | TopicPart, log: TopicLog, { depth, unfinished, oldest }: Waiting): Lag {
-    let meter = this.#meters.get(of)
-    if (meter === undefined) {
-      meter = { trend: new DepthTrend(), sequence: -1, publishedMs: undefined }
-      this.#meters.set(of, meter)
-    }
+    const meter = this.#meters.getOrInsertComputed(of, () => ({
+      trend: new DepthTrend(),
+      sequence: -1,
+      publishedMs: undefined,
+    }))
     meter.trend.add(this.#clock.now(), unfinished)
     const { perSecond } = meter.trend
     const oldestMs = depth === 0 ? 0 : this.#ageMs(meter, log, oldest)

@@ -161,9 +161,7 @@ function clientsByChannel(
 ): Clients {
   const found: Clients = new Map()
   const add = (channel: ConsumerChannel, describe: () => ClientSnapshot): void => {
-    const others = found.get(channel)
-    if (others === undefined) found.set(channel, [describe])
-    else others.push(describe)
+    found.getOrInsert(channel, []).push(describe)
   }
   for (const session of sessions) {
     const { channel } = session.subscriber

@@ -33,8 +33,7 @@ test('messages that compaction moves during the backup are in it', async () => {
   const tool = new BackupTool(nats)
   const { shards } = tool.context.transport
   const read = shards.read.bind(shards)
-  let resume!: () => void
-  const compacted = new Promise<void>((resolve) => (resume = resolve))
+  const { promise: compacted, resolve: resume } = Promise.withResolvers<void>()
   // The first page ends early, and the second waits.
   shards.read = async (name, from) =>
     from === 1 ? (await read(name, from)).slice(0, 20) : compacted.then(() => read(name, from))
@@ -64,8 +63,7 @@ test('the shards are read again if the partition count changes during the backup
   const tool = new BackupTool(nats)
   const { shards } = tool.context.transport
   const read = shards.read.bind(shards)
-  let resume!: () => void
-  const resized = new Promise<void>((resolve) => (resume = resolve))
+  const { promise: resized, resolve: resume } = Promise.withResolvers<void>()
   shards.read = (name, from) =>
     name === '0' ? read(name, from) : resized.then(() => read(name, from))
   const backup = tool.backUp()

@@ -93,8 +93,7 @@ void test('only one topic waits for a silent node, whose late response still cou
   }
   const { create } = await among(t, nodes)
   await create('first')
-  let respond!: (response: HttpResponse) => void
-  const late = new Promise<HttpResponse>((resolve) => (respond = resolve))
+  const { promise: late, resolve: respond } = Promise.withResolvers<HttpResponse>()
   nodes['a'] = () => late
   const { settings } = await create('second')
   assert.equal(settings.revision, 0)
@@ -105,8 +104,7 @@ void test('only one topic waits for a silent node, whose late response still cou
 const lacksTopic = (): HttpResponse => json(404, { message: 'TOPIC_NOT_FOUND' })
 
 function slowNode(): { respond: Respond; finish: (response: HttpResponse) => void } {
-  let finish!: (response: HttpResponse) => void
-  const response = new Promise<HttpResponse>((resolve) => (finish = resolve))
+  const { promise: response, resolve: finish } = Promise.withResolvers<HttpResponse>()
   return { respond: () => response, finish }
 }
 

@@ -83,10 +83,12 @@ class Batch {
       for (const one of [...this.#topics.values(), ...this.#doubtful.values()]) one.abort()
     }
     abandoning.addEventListener('abort', abandon)
-    const lanes = [...groupBy(rows, (row) => row.topic)].flatMap((ofTopic) => {
+    const lanes = [...Map.groupBy(rows, (row) => row.topic).values()].flatMap((ofTopic) => {
       const topic = new AbortController()
       this.#topics.set(ofTopic[0]!.topic, topic)
-      return [...groupBy(ofTopic, laneOf)].map((lane) => this.#publishInOrder(lane, topic))
+      return [...Map.groupBy(ofTopic, laneOf).values()].map((lane) =>
+        this.#publishInOrder(lane, topic),
+      )
     })
     await Promise.all(lanes)
     abandoning.removeEventListener('abort', abandon)
@@ -205,14 +207,4 @@ function optionsOf(row: Row, signal: AbortSignal): PublishOptions {
     delayMs: delayMs !== null && delayMs > 0 ? delayMs : undefined,
     headers: rawHeadersOf(row),
   }
-}
-
-function groupBy(rows: readonly Row[], by: (row: Row) => unknown): Iterable<Row[]> {
-  const groups = new Map<unknown, Row[]>()
-  for (const row of rows) {
-    const group = groups.get(by(row))
-    if (group === undefined) groups.set(by(row), [row])
-    else group.push(row)
-  }
-  return groups.values()
 }

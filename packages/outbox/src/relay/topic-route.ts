@@ -235,15 +235,12 @@ export class TopicRoute {
       this.#isSurveyed = true
       // The cluster may then have replication, and waiting would never end.
       if (lacksAccess === true) throw new Error('none responds over HTTP')
-      const unusable = [...running.values()].find((address) => !isUsable(address))
+      const unusable = running.values().find((address) => !isUsable(address))
       if (unusable !== undefined) throw new Error(`${unusable} is not among the TCP addresses`)
       const before = this.#stoppedAt
-      if ([...before.keys()].some((node) => !stopped.has(node))) this.#retryAtMs = 0
+      if (before.keys().some((node) => !stopped.has(node))) this.#retryAtMs = 0
       // A node that lacked a job may have adopted it since.
-      if (
-        isReplicated &&
-        [...before.keys()].some((node) => !stopped.has(node) && !running.has(node))
-      )
+      if (isReplicated && before.keys().some((node) => !stopped.has(node) && !running.has(node)))
         for (const { cleared } of this.#progress.values()) cleared.clear()
       this.#running = new Map(running)
       this.#isLone = isLone === true

@@ -1,7 +1,5 @@
 // Refuses a function that cannot be a handler, and reads what a handler has returned.
 
-import { isNativeError } from 'node:util/types'
-
 import { tagOf } from './warnings.ts'
 
 /** How deep promises are looked for in nested arrays, as from a `map` within a `map`. */
@@ -39,7 +37,7 @@ export function workLeftIn(result: unknown): Promise<void> | undefined {
   if (typeof result !== 'object' || result === null) return undefined
   if (Array.isArray(result)) return hasPromise(result, MAX_DEPTH) ? allEnded(result) : undefined
   // Only the second test recognizes the errors of another realm, such as Jest's.
-  if (result instanceof Error || isNativeError(result)) throw result
+  if (result instanceof Error || Error.isError(result)) throw result
   return undefined
 }
 

@@ -1,6 +1,5 @@
 // Compares a topology with a cluster. Nothing here changes anything.
 
-import { groupBy } from '@tsq/admin'
 import type { TopicSummary } from '@tsq/admin/api'
 import { parsePosition } from '@tsq/broker'
 import { FIXED_SETTINGS } from '@tsq/cluster/catalog'
@@ -183,7 +182,7 @@ async function planSchedules(
   plan: Plan,
 ): Promise<void> {
   const all = await cluster.schedules()
-  const byName = groupBy(all, ({ name }) => name)
+  const byName = Map.groupBy(all, ({ name }) => name)
   for (const [schedule, fields] of wanted) {
     const copies = byName.get(schedule) ?? []
     const running = (await Promise.all(copies.map((one) => cluster.withBody(one)))).map(fieldsOf)
@@ -205,7 +204,7 @@ async function planSchedules(
 /** The changes of topics and channels, by topic. */
 export function changesByTopic({ changes }: Plan): Map<string, ChangeOf<'topic' | 'channel'>[]> {
   const ofQueues = changes.filter((one) => one.kind !== 'schedule')
-  return groupBy(ofQueues, ({ topic }) => topic)
+  return Map.groupBy(ofQueues, ({ topic }) => topic)
 }
 
 export function settingsOf({ values }: Change): Readonly<Record<string, string | null>> {

@@ -1,6 +1,5 @@
 // Reads what a cluster has, for a comparison with the topology file or for an export.
 
-import { groupBy } from '@tsq/admin'
 import {
   type Admin,
   AdminError,
@@ -54,7 +53,7 @@ export class RunningCluster {
     const failed = result.failed.filter(({ code }) => !harmless.includes(code))
     if (failed.length === 0) return result
     const reasons = Array.from(
-      groupBy(failed, ({ message }) => message),
+      Map.groupBy(failed, ({ message }) => message),
       ([message, group]) =>
         `${group.map(({ kind, node }) => `${kind} ${node}`).join(', ')} failed: ${message}`,
     )

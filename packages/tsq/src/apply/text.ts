@@ -1,7 +1,5 @@
 // A plan as lines of text.
 
-import { groupBy } from '@tsq/admin'
-
 import { escaped } from '../common/output.ts'
 import { type Change, type Extra, labelOf } from './plan.ts'
 
@@ -20,7 +18,7 @@ export function changeLines(change: Change): string[] {
 /** What the file must have, because no command can remove it from the cluster. */
 export function fixedLines(extras: readonly Extra[]): string[] {
   const fixed = extras.filter(({ isFixed }) => isFixed)
-  return Array.from(groupBy(fixed, labelOf), ([label, group]) => {
+  return Array.from(Map.groupBy(fixed, labelOf), ([label, group]) => {
     const lines = group.map(({ setting, value }) => `${setting} = ${JSON.stringify(value)}`)
     return escaped(
       `${label} is partitioned, so some settings cannot be reset; add them to the file: ${lines.join(', ')}`,

@@ -4,7 +4,6 @@
 import {
   catchUpOf,
   type Finding,
-  groupBy,
   listed,
   majorityProblemOf,
   natsServersOf,
@@ -137,7 +136,7 @@ function caveatsOf(nodes: readonly NodeReport[], findings: readonly Finding[]): 
   const caveats: string[] = []
   // This is no reason to say no, because replication is turned on by restarting one node at a time.
   const partly = partlyReplicatedTopics(nodes)
-  for (const [where, some] of groupBy(partly, ({ localOn }) => listed(localOn)))
+  for (const [where, some] of Map.groupBy(partly, ({ localOn }) => listed(localOn)))
     caveats.push(`topic ${listed(some.map(({ topic }) => topic))} is not replicated on ${where}`)
   if (nodes.some(hasUnreplicatedTopics))
     caveats.push('the messages and schedules of its local topics wait until it returns')

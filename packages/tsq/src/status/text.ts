@@ -1,6 +1,6 @@
 // `tsq status` for a terminal.
 
-import { groupBy, listed } from '@tsq/admin'
+import { listed } from '@tsq/admin'
 import { alignColumns } from '@tsq/daemon/command'
 import { formatDuration, formatSize } from '@tsq/protocol'
 
@@ -37,7 +37,7 @@ export function reportLines(report: Report, showsAll = false): string[] {
     nodes.length === 0 ? [] : nodeLines(report, showsAll),
     [
       ...Array.from(
-        groupBy(lookupds, ({ health }) => health),
+        Map.groupBy(lookupds, ({ health }) => health),
         ([health, some]) =>
           `nsqlookupd ${some.map(({ address }) => address).join(', ')}: ${health}`,
       ),
@@ -77,7 +77,7 @@ function noticeLines(all: Findings, hasProblems: boolean): string[] {
   const notices = all.filter((one) => !adoptions.includes(one))
   const logged = notices.filter(({ code }) => code === 'PROBLEM_LOGGED').slice(0, MAX_NOTICES)
   const kinds = [
-    ...groupBy(notices, (one) => (logged.includes(one) ? one.cause : one.code)).values(),
+    ...Map.groupBy(notices, (one) => (logged.includes(one) ? one.cause : one.code)).values(),
   ]
   const shown = kinds.slice(0, hasProblems && notices.length > MAX_NOTICES ? 0 : MAX_KINDS)
   const hasRoom = kinds.length <= MAX_NOTICES
@@ -87,7 +87,7 @@ function noticeLines(all: Findings, hasProblems: boolean): string[] {
     return [cause!, ...(hasRoom ? advice : [])]
   })
   const hidden = Array.from(
-    groupBy(kinds.slice(shown.length).flat(), ({ code }) => code),
+    Map.groupBy(kinds.slice(shown.length).flat(), ({ code }) => code),
     ([code, same]) => `${code} (${same.length})`,
   )
   if (hidden.length > 0) lines.push(`not shown: ${hidden.join(', ')}`)

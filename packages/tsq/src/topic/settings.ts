@@ -306,7 +306,7 @@ function describe({ nodes, absent }: AdminResult<EffectiveSettings>): string[] {
   const groups = new Map<string, string[]>()
   for (const one of [...nodes, ...absent]) {
     const text = 'settings' in one ? linesOf(one).join('\n  ') : one.message
-    groups.set(text, [...(groups.get(text) ?? []), one.node])
+    groups.getOrInsert(text, []).push(one.node)
   }
   const parts = [...groups].map(([text, names]) => `${names.join(', ')}\n  ${text}`)
   return [...parts, ...(groups.size > 1 ? ['the nodes differ'] : [])].join('\n\n').split('\n')

@@ -134,8 +134,7 @@ export class QueueCalls {
 
   async #work(queue: Queue<Data>, keepsRunning: boolean): Promise<Answer> {
     const delivered: Seen[] = []
-    let end!: () => void
-    const ended = new Promise<void>((resolve) => (end = resolve))
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>()
     const hasReports = 'keep_results' in this.#script.settings
     const handler = async (job: Job<Data>): Promise<unknown> => {
       const { id, key, data, attempts, deadLetter } = job

@@ -47,8 +47,7 @@ test('the dead job of an earlier use of an id does not hide the latest one', asy
 test('with replace, the last change runs after the running job', async (t) => {
   const { broker, queue, reaches, idsOf } = await setUp(t)
   const events: string[] = []
-  let release!: () => void
-  const released = new Promise<void>((resolve) => (release = resolve))
+  const { promise: released, resolve: release } = Promise.withResolvers<void>()
   const index = async ({ data }: { data: unknown }): Promise<void> => {
     events.push(`start ${String(data)}`)
     await released

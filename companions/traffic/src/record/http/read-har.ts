@@ -302,8 +302,7 @@ class Connections {
   #count = 0
 
   of(id: string, server: string, isTls: boolean, from: number, to: number): HttpConnection {
-    const lanes = this.#lanes.get(`${id} ${server}`) ?? []
-    this.#lanes.set(`${id} ${server}`, lanes)
+    const lanes = this.#lanes.getOrInsert(`${id} ${server}`, [])
     let lane = lanes.find(({ busyUntil }) => busyUntil <= from + ROUNDING_US)
     if (lane === undefined) {
       const connection = {

@@ -148,7 +148,7 @@ export class Noise {
     // A random choice of elements can happen to be a reordering.
     const isChoice =
       this.#hasSecondBaseline &&
-      [...otherRun.keys()].some((other) => /^\[\d+\]$/.test(other.replace(key, '')))
+      otherRun.keys().some((other) => /^\[\d+\]$/.test(other.replace(key, '')))
     if (isChoice) return undefined
     const [variation, all] = [this.#variation(`${route} ${one.group}`), this.#variation(route)]
     return this.#unlessByChance(reported(one), () => this.#isUsual(variation, all))

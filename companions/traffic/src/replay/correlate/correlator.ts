@@ -529,10 +529,7 @@ function anchoredObjects(
 }
 
 function byPlace(issues: readonly Issue[]): Map<string, Issue[]> {
-  const groups = new Map<string, Issue[]>()
-  for (const issue of issues)
-    groups.set(issue.field.place, [...(groups.get(issue.field.place) ?? []), issue])
-  return groups
+  return Map.groupBy(issues, (issue) => issue.field.place)
 }
 
 export function labelOf({ kind, name, path, place }: Field): string {

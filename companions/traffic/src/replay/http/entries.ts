@@ -24,7 +24,7 @@ export function entriesOf(routes: readonly RouteResults[]): Map<RouteResults, En
       if (known === undefined) {
         const entry = { ...finding, routes: new Set<string>(), groups: new Set<string>() }
         byCause.set(causeOf(finding), { entry, route })
-        byRoute.set(route, [...(byRoute.get(route) ?? []), entry])
+        byRoute.getOrInsert(route, []).push(entry)
         continue
       }
       if (known.route !== route) known.entry.routes.add(route.route)

@@ -23,7 +23,7 @@ export interface Outcome {
 
 /** Such as `120 requests, 7 of them writing (5 POST, 2 DELETE)`. */
 export function requestsLine({ requests, writing }: PlanCounts, rounds = 1): string {
-  const total = [...writing.values()].reduce((sum, count) => sum + count, 0) * rounds
+  const total = writing.values().reduce((sum, count) => sum + count, 0) * rounds
   const methods = [...writing].map(([method, count]) => `${whole(count * rounds)} ${method}`)
   const writes = total === 0 ? 'none' : whole(total)
   const list = total === 0 ? '' : ` (${methods.join(', ')})`

@@ -140,7 +140,7 @@ export class SuppliedFields {
       const shared = fields.filter((field) => valueIn(account, field) !== undefined)
       if (shared.some((field) => valueIn(account, field) !== field.value)) return []
       // One user's password must not go into a request that names nobody.
-      const isPersonal = [...account.keys()].some((name) => !isSecretName(name))
+      const isPersonal = account.keys().some((name) => !isSecretName(name))
       if (isPersonal && shared.length === 0 && this.#accounts.length > 1) return []
       return [{ account, score: shared.length }]
     })

@@ -44,9 +44,7 @@ export class Guard {
   /** Returns the target that this connection was recorded at, if there is one. */
   sourceOf(connection: RecordedConnection): Promise<string | undefined> {
     const key = JSON.stringify([connection.nsqd, connection.server])
-    const verdict = this.#verdicts.get(key) ?? this.#find(connection)
-    this.#verdicts.set(key, verdict)
-    return verdict
+    return this.#verdicts.getOrInsertComputed(key, () => this.#find(connection))
   }
 
   async #find({ nsqd, server }: RecordedConnection): Promise<string | undefined> {

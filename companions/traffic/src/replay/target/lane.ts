@@ -55,7 +55,7 @@ export class Lane {
   #opened: Producer | undefined
   #open = 0
   #openBytes = 0
-  #room: Deferred | undefined
+  #room: PromiseWithResolvers<void> | undefined
   #onIdle: (() => void) | undefined
 
   constructor(target: string, account: Account, options: LaneOptions) {
@@ -102,7 +102,7 @@ export class Lane {
   /** Returns undefined if another publish may be sent, and otherwise a promise after which to check again. */
   room(): Promise<void> | undefined {
     if (this.#open < MAX_OPEN && this.#openBytes < MAX_OPEN_BYTES) return undefined
-    this.#room ??= deferred()
+    this.#room ??= Promise.withResolvers()
     return this.#room.promise
   }
 
@@ -248,17 +248,6 @@ function split(messages: readonly RecordedMessage[]): RecordedMessage[][] {
     parts.at(-1)!.push(message)
   }
   return parts
-}
-
-interface Deferred {
-  readonly promise: Promise<void>
-  readonly resolve: () => void
-}
-
-function deferred(): Deferred {
-  let resolve!: () => void
-  const promise = new Promise<void>((done) => (resolve = done))
-  return { promise, resolve }
 }
 
 function codeOf(error: unknown): string {

@@ -192,7 +192,7 @@ export async function copyChannel(
   const states = await readStates(operation, able, topic)
   refuseIfProtected(states.map(({ stats }) => protectorIn(stats, channel)))
   const backlogs = backlogsOf(states, channel)
-  const backlog = [...backlogs.values()].reduce((a, b) => a + b, 0)
+  const backlog = backlogs.values().reduce((a, b) => a + b, 0)
   if (backlog > 0 && !force) {
     const exists = `channel ${topic}/${channel} already exists on ${[...backlogs.keys()].join(', ')}`
     throw new AdminError(

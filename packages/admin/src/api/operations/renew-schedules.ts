@@ -51,6 +51,6 @@ async function holdersOf(
   // A node that does not respond may have any of them.
   if (lists.length < nodes.length) throw incomplete(operation.result([]))
   for (const { node, schedules } of lists)
-    for (const { name } of schedules) holders.set(name, (holders.get(name) ?? new Set()).add(node))
+    for (const { name } of schedules) holders.getOrInsertComputed(name, () => new Set()).add(node)
   return holders
 }

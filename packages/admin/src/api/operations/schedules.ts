@@ -135,7 +135,7 @@ export async function nodesForSchedules(
     }
     const targets =
       holders.length > 0 ? await withoutCopies(operation, holders, topic, name) : home!
-    for (const { node } of targets) byNode.set(node, [...(byNode.get(node) ?? []), name])
+    for (const { node } of targets) byNode.getOrInsert(node, []).push(name)
   }
   return byNode
 }
@@ -253,8 +253,7 @@ function tolerateFailures({ failed, warnings }: Operation): void {
 function warnOfDuplicates({ warnings }: Operation, stores: readonly Store[]): void {
   const nodesByName = new Map<string, string[]>()
   for (const { node, schedules } of stores) {
-    for (const { name } of schedules)
-      nodesByName.set(name, [...(nodesByName.get(name) ?? []), node])
+    for (const { name } of schedules) nodesByName.getOrInsert(name, []).push(node)
   }
   for (const [name, nodes] of nodesByName) {
     if (nodes.length === 1) continue

@@ -142,11 +142,6 @@ function mergeChannels(parts: readonly ChannelSummary[]): ChannelSummary {
 }
 
 function groupByName<T extends { readonly name: string }>(items: readonly T[]): T[][] {
-  const groups = new Map<string, T[]>()
-  for (const item of items) {
-    const group = groups.get(item.name)
-    if (group === undefined) groups.set(item.name, [item])
-    else group.push(item)
-  }
+  const groups = Map.groupBy(items, (item) => item.name)
   return [...groups.keys()].toSorted().map((name) => groups.get(name)!)
 }

@@ -1,7 +1,6 @@
 // Puts the nodes' tests of their links into one list, and says which machine each end is on.
 
 import type { Diagnosis, LinkOutcome } from '../../responses/stats/index.ts'
-import { groupBy } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 
 export type Diagnosed = Pick<NodeReport, 'address' | 'replication'>
@@ -97,7 +96,7 @@ function hasResponded({ to, result }: Link): boolean {
 /** The addresses of the NATS servers that have responded to no node's test. */
 export function unreachedServersOf(nodes: readonly Diagnosed[]): string[] {
   const tests = linksOf(nodes).filter(({ from, to }) => from.kind === 'nsqd' && to.kind === 'nats')
-  return [...groupBy(tests, ({ to }) => to.address)]
+  return [...Map.groupBy(tests, ({ to }) => to.address)]
     .filter(([, some]) => !some.some(hasResponded))
     .map(([address]) => address)
     .toSorted()

@@ -9,7 +9,6 @@ import { isSound, SLOW_DISK_MS, SLOW_LINK_MS, STUCK_DISK_MS } from '../../respon
 import {
   finding,
   type Finding,
-  groupBy,
   listed,
   MAX_NAMED,
   nodeLink,
@@ -51,7 +50,7 @@ export function verdictOf(nodes: readonly Diagnosed[]): FaultDiagnosis {
   const slow = slowNodesOf(nodes)
   const answered = tested.filter((one) => one.to.kind === 'nsqd' && isAnswered(one))
   const witnesses = new Map<string, string[]>()
-  for (const [address, links] of groupBy(answered, ({ to }) => to.address)) {
+  for (const [address, links] of Map.groupBy(answered, ({ to }) => to.address)) {
     if (!slow.includes(address))
       witnesses.set(address, unique(links.map(({ from }) => from.address)))
   }
@@ -122,8 +121,8 @@ function namesOf(links: readonly Link[]): string {
 }
 
 function nameFindings(links: readonly Link[]): Finding[] {
-  const byAsker = groupBy(links, ({ from }) => from.machine)
-  return Array.from(groupBy([...byAsker.values()], namesOf), ([names, groups]): Finding => {
+  const byAsker = Map.groupBy(links, ({ from }) => from.machine)
+  return Array.from(Map.groupBy([...byAsker.values()], namesOf), ([names, groups]): Finding => {
     const all = groups.flat()
     const askers = listed(unique(all.map(({ from }) => from.machine)))
     return finding('NAME_UNRESOLVED', {
@@ -148,9 +147,9 @@ function isServerDown(address: string, links: readonly Link[]): boolean {
 }
 
 function serverFindings(links: readonly Link[]): Finding[] {
-  const byServer = [...groupBy(links, ({ to }) => to.address).values()]
+  const byServer = [...Map.groupBy(links, ({ to }) => to.address).values()]
   return Array.from(
-    groupBy(byServer, ([first]) => first!.result),
+    Map.groupBy(byServer, ([first]) => first!.result),
     ([result, groups]): Finding => {
       const all = groups.flat()
       const servers = listed(unique(all.map(({ to }) => to.name)))
@@ -192,7 +191,7 @@ function networkFaults(all: readonly Link[], reached: ReadonlySet<string>): Netw
     ({ to }) => lost.includes(to.machine),
   )
   const unexplained = [...toLost, ...toSilent]
-  const pairs = [...groupBy(rest, (one) => machinesOf(one).join()).values()]
+  const pairs = [...Map.groupBy(rest, (one) => machinesOf(one).join()).values()]
   return [
     ...(unexplained.length > 0 ? [lostFault(lost, unexplained)] : []),
     ...(found ? [found] : []),
@@ -315,7 +314,7 @@ function symptomOf({ result, ms = 0, error }: Link): string {
 }
 
 function describe(faults: readonly Link[]): string {
-  return Array.from(groupBy(faults, symptomOf), ([symptom, some]) => {
+  return Array.from(Map.groupBy(faults, symptomOf), ([symptom, some]) => {
     const slowest = Math.max(...some.map(({ ms = 0 }) => ms))
     const what = symptom === 'slow' ? `a round trip takes up to ${slowest} ms` : symptom
     return `${what} on ${listed(unique(some.map(({ path }) => path)))}`
@@ -342,7 +341,7 @@ function replicaFindings(
 ): Finding[] {
   const all = nodes.flatMap(({ replication }) => replication?.diagnosis ?? [])
   const servers = all.flatMap((one) => one.servers)
-  const byName = groupBy(
+  const byName = Map.groupBy(
     all.flatMap((one) => one.replicas),
     ({ name }) => name,
   )

@@ -1,6 +1,6 @@
 // Do the clients' defaults undo a guarantee? nsqd cannot see their options, so these are notices.
 
-import { finding, groupBy, waitText } from '../finding.ts'
+import { finding, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   targetOf,
@@ -14,7 +14,7 @@ import {
 } from './observed.ts'
 
 export function clientFindings(nodes: readonly NodeReport[]): TopicFinding[] {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     observed(nodes, (flow) => flow.client_risks),
     ({ topic, channel, reason }) => `${topic} ${channel} ${reason}`,
   )

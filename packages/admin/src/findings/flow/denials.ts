@@ -1,7 +1,7 @@
 // Can clients connect and subscribe?
 
 import type { ConnectionRefusalReason, DenialCode } from '../../responses/stats/flow.ts'
-import { type AdviceFor, finding, type Finding, groupBy, waitText } from '../finding.ts'
+import { type AdviceFor, finding, type Finding, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import { keepsRecurring, lastAgeOf, nodesOf, totalOf } from './observed.ts'
 
@@ -61,7 +61,7 @@ export function connectionFindings(nodes: readonly NodeReport[]): Finding[] {
       (node.node?.refused_connections ?? []).map((one) => ({ ...one, node, topic: '' })),
     )
     .toSorted((a, b) => a.last_age_ms - b.last_age_ms)
-  const groups = groupBy(all, (one) => `${one.reason} ${one.last_age_ms < RECENT_MS}`)
+  const groups = Map.groupBy(all, (one) => `${one.reason} ${one.last_age_ms < RECENT_MS}`)
   return [...groups.values()].flatMap((group) => {
     const { reason, error, last_age_ms: lastMs } = group[0]!
     const kind = Object.hasOwn(KINDS, reason)

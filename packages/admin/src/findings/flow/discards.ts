@@ -1,7 +1,7 @@
 // Was anything discarded?
 
 import type { DiscardSnapshot, DropCause } from '../../responses/stats/flow.ts'
-import { type AdviceFor, finding, type Finding, groupBy, waitText } from '../finding.ts'
+import { type AdviceFor, finding, type Finding, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   targetOf,
@@ -33,7 +33,7 @@ const DROPS: Readonly<Record<DropCause, Explanation>> = {
 }
 
 export function discardFindings(nodes: readonly NodeReport[]): TopicFinding[] {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     observed(nodes, (flow) => flow.discards).filter(
       (one) => !isDeadLetterDrop(one) || keepsRecurring(one),
     ),

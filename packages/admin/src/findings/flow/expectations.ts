@@ -3,7 +3,7 @@
 import { formatDuration, isEphemeralName } from '@tsq/protocol'
 
 import type { FlowSnapshot, StallReason, WaitSnapshot } from '../../responses/stats/flow.ts'
-import { finding, type Finding, groupBy, listed, notChecked, waitText } from '../finding.ts'
+import { finding, type Finding, listed, notChecked, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   linkOf,
@@ -37,7 +37,7 @@ export class Expectations {
 
   constructor(nodes: readonly NodeReport[]) {
     const all = observed(nodes, (flow) => flow.waits)
-    this.#waits = groupBy(all, ({ topic, channel }) => `${topic} ${channel}`)
+    this.#waits = Map.groupBy(all, ({ topic, channel }) => `${topic} ${channel}`)
   }
 
   /** Whether the channel has `alert_after=never`, and no node has a limit for it. */

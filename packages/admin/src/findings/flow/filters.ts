@@ -1,6 +1,6 @@
 // Can the filters of a topic's channels read their fields?
 
-import { finding, groupBy, waitText } from '../finding.ts'
+import { finding, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   lastAgeOf,
@@ -16,7 +16,7 @@ import {
 const MIN_MISSES = 10
 
 export function filterFindings(nodes: readonly NodeReport[]): TopicFinding[] {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     observed(nodes, (flow) => flow.missing_filter_fields),
     ({ topic, channel, reason, field }) => `${topic} ${channel} ${reason} ${field}`,
   )
@@ -45,7 +45,7 @@ export function filterFindings(nodes: readonly NodeReport[]): TopicFinding[] {
 
 /** Only a notice, since a topic may have types of event that no service needs yet. */
 export function unmatchedFindings(nodes: readonly NodeReport[]): TopicFinding[] {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     observed(nodes, (flow) => flow.unmatched_messages),
     ({ topic }) => topic,
   )

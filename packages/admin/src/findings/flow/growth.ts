@@ -3,7 +3,7 @@
 import { isEphemeralName, isRecordTopic } from '@tsq/protocol'
 
 import type { StallReason } from '../../responses/stats/flow.ts'
-import { finding, groupBy, waitText } from '../finding.ts'
+import { finding, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   linkOf,
@@ -36,7 +36,7 @@ export function growthFindings(nodes: readonly NodeReport[]): TopicFinding[] {
     ({ topic, channel, reason, growing_ms: ms }) =>
       ms !== undefined && MAY_BE_INTENDED.has(reason) && !mayGrow(topic, channel),
   )
-  const groups = groupBy(growing, ({ topic, channel }) => `${topic} ${channel}`)
+  const groups = Map.groupBy(growing, ({ topic, channel }) => `${topic} ${channel}`)
   return Array.from(groups.values(), (group) => {
     const first = group[0]!
     const ms = Math.max(...group.map((one) => one.growing_ms!))

@@ -3,15 +3,7 @@
 import type { ShownSubject } from '@tsq/daemon'
 
 import type { LoggedSnapshot } from '../../responses/stats/logged.ts'
-import {
-  bySeverity,
-  finding,
-  type Finding,
-  groupBy,
-  limited,
-  listed,
-  waitText,
-} from '../finding.ts'
+import { bySeverity, finding, type Finding, limited, listed, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import type { FindingCode } from '../table.ts'
 import { lastAgeOf, totalOf } from './observed.ts'
@@ -99,7 +91,7 @@ export function loggedFindings(
   const unexplained = lines
     .filter((line) => !isExplained(line, others))
     .toSorted((a, b) => a.last_age_ms - b.last_age_ms)
-  const groups = groupBy(unexplained, (line) =>
+  const groups = Map.groupBy(unexplained, (line) =>
     line.about === 'crash'
       ? line.about
       : [

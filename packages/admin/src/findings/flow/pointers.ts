@@ -1,6 +1,6 @@
 // Do the JSON pointers of a topic's settings match its messages?
 
-import { type AdviceFor, finding, groupBy, waitText } from '../finding.ts'
+import { type AdviceFor, finding, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   targetOf,
@@ -20,7 +20,7 @@ const EFFECTS = new Map([
 ])
 
 export function pointerFindings(nodes: readonly NodeReport[]): TopicFinding[] {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     observed(nodes, (flow) => flow.unmatched_pointers),
     ({ topic, channel, setting, pointer }) => `${topic} ${channel} ${setting} ${pointer}`,
   )

@@ -2,7 +2,7 @@
 
 import type { RefusalReason, RefusalSnapshot } from '../../responses/stats/flow.ts'
 import { diskAdvice } from '../disk-advice.ts'
-import { type AdviceFor, finding, groupBy, listed, topicLink, waitText } from '../finding.ts'
+import { type AdviceFor, finding, listed, topicLink, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   keepsRecurring,
@@ -67,7 +67,7 @@ function isError(refusal: RefusalSnapshot): boolean {
 }
 
 export function refusalFindings(nodes: readonly NodeReport[]): TopicFinding[] {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     observed(nodes, (flow) => flow.refusals).filter((one) => !isResolved(one)),
     (one) => `${one.reason} ${isError(one)} ${kindOf(one).isShared === true ? '' : one.topic}`,
   )
@@ -81,7 +81,7 @@ function fullFindings(nodes: readonly NodeReport[]): TopicFinding[] {
     return full === undefined || isReported ? [] : [{ full }]
   })
   return Array.from(
-    groupBy(all, ({ topic }) => topic),
+    Map.groupBy(all, ({ topic }) => topic),
     ([topic, group]) => {
       const found = finding('PUBLISHES_REFUSED', {
         level: 'notice',

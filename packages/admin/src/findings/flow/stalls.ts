@@ -1,7 +1,7 @@
 // Do messages move?
 
 import type { HandoverCause, StallReason, StallSnapshot } from '../../responses/stats/flow.ts'
-import { type AdviceFor, finding, type Finding, groupBy, waitText } from '../finding.ts'
+import { type AdviceFor, finding, type Finding, waitText } from '../finding.ts'
 import type { Queue } from '../queues.ts'
 import type { NodeReport } from '../report.ts'
 import { mayGrow } from './growth.ts'
@@ -144,8 +144,8 @@ export function stallFindings(
         : reason !== 'paused',
     ),
   ).filter((stall) => !isLeaderWithoutConsumer(nodes, stall))
-  const channels = groupBy(stalls, ({ topic, channel }) => `${topic} ${channel}`)
-  const groups = groupBy(
+  const channels = Map.groupBy(stalls, ({ topic, channel }) => `${topic} ${channel}`)
+  const groups = Map.groupBy(
     [...channels.values()].flatMap(compared),
     ({ topic, channel, reason, cause }) => `${topic} ${channel} ${reason} ${cause}`,
   )

@@ -1,7 +1,7 @@
 // Channels that `hold_until` stops.
 
 import type { SettingSource, TimedPauseSnapshot } from '../../responses/stats/flow.ts'
-import { DAY_MS, finding, groupBy, waitText } from '../finding.ts'
+import { DAY_MS, finding, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   linkOf,
@@ -28,7 +28,7 @@ export function sourceText(source: string): string {
 }
 
 export function timedPauseFindings(nodes: readonly NodeReport[]): TopicFinding[] {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     observed(nodes, (flow) => flow.timed_pauses).toSorted((a, b) => b.left_ms - a.left_ms),
     (one) => `${one.topic} ${one.channel} ${one.set_by} ${one.scope}`,
   )

@@ -18,9 +18,7 @@ export class UnhandledJobs {
 
   /** Returns for how long the job has been passed on. */
   add(sequence: number, nowMs: number): number {
-    const sinceMs = this.#sinceMs.get(sequence) ?? nowMs
-    this.#sinceMs.set(sequence, sinceMs)
-    return nowMs - sinceMs
+    return nowMs - this.#sinceMs.getOrInsert(sequence, nowMs)
   }
 
   forget(sequence: number): void {

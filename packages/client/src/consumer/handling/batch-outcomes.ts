@@ -1,7 +1,5 @@
 // Reads the failures of single messages from what a batch handler has returned.
 
-import { isNativeError } from 'node:util/types'
-
 import { asError } from '@tsq/protocol'
 import { workLeftIn } from '@tsq/protocol/calls'
 
@@ -46,7 +44,7 @@ async function settled(items: readonly unknown[]): Promise<unknown[]> {
 
 function failureIn(item: unknown): Error | undefined {
   if (typeof item !== 'object' || item === null) return undefined
-  if (item instanceof Error || isNativeError(item)) return item
+  if (item instanceof Error || Error.isError(item)) return item
   const isRejection = 'status' in item && item.status === 'rejected' && 'reason' in item
   // A row of the application may have these fields among others.
   return isRejection && Object.keys(item).length === 2 ? asError(item.reason) : undefined

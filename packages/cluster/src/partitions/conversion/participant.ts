@@ -48,7 +48,7 @@ export class Participant {
   }
 
   #of(topic: TopicName): Participation | undefined {
-    return [...this.#all.values()].find((one) => one.topic === topic)
+    return this.#all.values().find((one) => one.topic === topic)
   }
 
   async #serve(request: StepRequest): Promise<Report> {

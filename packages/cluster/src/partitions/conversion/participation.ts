@@ -134,8 +134,8 @@ export class Participation {
     const { broker, clock } = this.#context
     const names = [this.topic, ...this.#related(broker.list()).map(({ name }) => name)]
     const text = `topic ${this.topic} is moving into its partitions; retry`
-    let wake: () => void
-    const switchover = new Switchover(text, new Promise((resolve) => (wake = resolve)))
+    const { promise: woken, resolve: wake } = Promise.withResolvers<void>()
+    const switchover = new Switchover(text, woken)
     for (const name of names) broker.replicated.switchovers.set(name, switchover)
     const cancel = clock.after(MAX_WAIT_MS, () => {
       for (const name of names)

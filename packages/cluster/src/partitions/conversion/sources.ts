@@ -64,9 +64,9 @@ export function describeSource(
   if (main === undefined) return { messages: 0, bytes, isDraining: true, mayRunLater: false }
   const mayRunLater =
     parts.some((part) => part !== main && hasMessages(part)) ||
-    [...main.channels.values()].some(
-      (log) => log.order !== undefined && log.depth.stats().deferredCount > 0,
-    )
+    main.channels
+      .values()
+      .some((log) => log.order !== undefined && log.depth.stats().deferredCount > 0)
   return { messages: pendingIn(main), bytes, mayRunLater, ...backlogOf(main) }
 }
 

@@ -35,7 +35,7 @@ export class Transfer {
   }
 
   get copiedBytes(): number {
-    return [...this.#copies.values()].reduce((sum, { copiedBytes }) => sum + copiedBytes, 0)
+    return this.#copies.values().reduce((sum, { copiedBytes }) => sum + copiedBytes, 0)
   }
 
   /** Copies while the sources serve, until little is left. */

@@ -117,7 +117,7 @@ export class IdRequests {
     const byNode = new Map<string | undefined, number[]>()
     for (const shard of request.shards) {
       const node = this.#leaderOf(shard)
-      byNode.set(node, [...(byNode.get(node) ?? []), shard])
+      byNode.getOrInsert(node, []).push(shard)
       if (node !== undefined) nodes.add(node)
     }
     const ask = async (node: string | undefined, shards: number[]): Promise<LockResponse> => {

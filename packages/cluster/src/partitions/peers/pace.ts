@@ -128,8 +128,7 @@ export class Pace {
       this.#countSlowTicks(id, pinged)
     }
     for (const id of this.#targets) {
-      const pinged = this.#pinged.get(id) ?? unmeasured()
-      this.#pinged.set(id, pinged)
+      const pinged = this.#pinged.getOrInsertComputed(id, unmeasured)
       if (!pinged.isPinging) void this.#keepPinging(id, pinged)
     }
     if (this.#isSlow) this.#ageVerdict()

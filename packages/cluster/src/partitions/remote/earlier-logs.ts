@@ -65,7 +65,7 @@ export function hasMessages(part: TopicPart | undefined): boolean {
   if (part === undefined) return false
   if ((part.schedules?.count ?? 0) > 0) return true
   if (part.stats().depth > 0 || part.cleaner.retains(0, part.log.committedSequence)) return true
-  return [...part.channels.values()].some(({ pendingCount }) => pendingCount > 0)
+  return part.channels.values().some(({ pendingCount }) => pendingCount > 0)
 }
 
 /** The pending messages of the channel that has the most. */

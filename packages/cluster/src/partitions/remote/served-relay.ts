@@ -77,8 +77,7 @@ export class ServedRelay {
   #countSilence(): number {
     const { peers, shards } = this.#context
     if (peers.find(this.#node) !== undefined) this.#silentMs = 0
-    else if ([...shards.led.values()].some((led) => led.mandateLeftMs > 0))
-      this.#silentMs += POLL_MS
+    else if (shards.led.values().some((led) => led.mandateLeftMs > 0)) this.#silentMs += POLL_MS
     return this.#silentMs
   }
 }

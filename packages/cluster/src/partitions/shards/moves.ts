@@ -69,10 +69,9 @@ export class Moves {
    * together with their shards.
    */
   get runningHandlers(): number {
-    return [...this.#host.led.values()].reduce(
-      (sum, led) => sum + led.runningHandlers(AWAITED_LEASES),
-      0,
-    )
+    return this.#host.led
+      .values()
+      .reduce((sum, led) => sum + led.runningHandlers(AWAITED_LEASES), 0)
   }
 
   /**

@@ -127,7 +127,7 @@ export class Shards implements VacanciesHost {
       this.#checkAvailable()
       if (!this.mayClaim(shard)) throw new NotDelivered('it is taking the shard over')
       // A new standby reads a whole shard, and would slow down the restores that clients wait for.
-      const isRestoring = [...this.led.values()].some(({ state }) => state === 'restoring')
+      const isRestoring = this.led.values().some(({ state }) => state === 'restoring')
       if (isRestoring && this.#table.of(shard).copy === undefined)
         throw new NotDelivered('it is restoring another shard')
       return Buffer.from(this.#readAhead.follow(shard, json.parse(FOLLOW, body)) ?? '')

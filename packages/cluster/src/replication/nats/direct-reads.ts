@@ -51,7 +51,7 @@ export class DirectReads {
     const startMs = this.#now()
     let lastMs = startMs
     try {
-      const complete = deferred()
+      const complete = Promise.withResolvers<true>()
       // An inbox of its own, so that NATS stops sending when the attempt is given up.
       const reply = createInbox()
       const subscription = this.#nats.subscribe(reply, {
@@ -120,17 +120,6 @@ export class DirectReads {
       void pending.then(resolve, reject).finally(() => this.#waiting.delete(wake))
     })
   }
-}
-
-function deferred(): {
-  promise: Promise<true>
-  resolve(value: true): void
-  reject(error: Error): void
-} {
-  let resolve!: (value: true) => void
-  let reject!: (error: Error) => void
-  const promise = new Promise<true>((...settle) => ([resolve, reject] = settle))
-  return { promise, resolve, reject }
 }
 
 function responseOf({ headers, data }: Msg): NatsResponse {

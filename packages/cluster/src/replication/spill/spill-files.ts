@@ -280,7 +280,7 @@ export class SpillFiles implements LogFiles {
   #hasSpilled(at: string): boolean {
     return (
       this.#folders.has(at) ||
-      [...this.#files.keys()].some((one) => isWithin(one, at) && this.#isSpilled(one))
+      this.#files.keys().some((one) => isWithin(one, at) && this.#isSpilled(one))
     )
   }
 
@@ -288,9 +288,9 @@ export class SpillFiles implements LogFiles {
   #takeOffDisk(at: string, cause: unknown): void {
     const file = this.#files.get(at)
     if (file !== undefined) {
-      const isOpen = [...this.#handles.values()].some(
-        (one) => one.file === file && one.descriptor !== undefined,
-      )
+      const isOpen = this.#handles
+        .values()
+        .some((one) => one.file === file && one.descriptor !== undefined)
       if (isOpen) throw cause
       if (file.tail !== undefined && file.diskBytes === 0) return
       if (file.openCount > 0) throw cause

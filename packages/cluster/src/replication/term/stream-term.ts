@@ -297,9 +297,7 @@ export class StreamTerm {
     const isNeeded = ({ last, messages }: PurgeRange): boolean =>
       last >= needed ||
       [...messages].some(([epoch, ranges]) =>
-        [...ranges.values()].some(({ from, to }) =>
-          this.#source!.find(epoch)?.hasPending(from, to),
-        ),
+        ranges.values().some(({ from, to }) => this.#source!.find(epoch)?.hasPending(from, to)),
       )
     let end = purgeRanges[0]?.last ?? Infinity
     for (const purgeRange of purgeRanges) {

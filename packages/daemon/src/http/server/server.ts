@@ -208,7 +208,7 @@ export class HttpServer implements AsyncDisposable {
     if (options.fastPath === undefined) return undefined
     const routes = new Map<string, Map<string, Route>>()
     for (const route of options.routes)
-      routes.set(route.method, (routes.get(route.method) ?? new Map()).set(route.path, route))
+      routes.getOrInsertComputed(route.method, () => new Map()).set(route.path, route)
     return new FastPath(
       {
         routes,

@@ -66,12 +66,10 @@ class ResponseCache {
     const { sampledAt } = this.#sampler
     if (this.#sampledAt !== sampledAt) this.#replies.clear()
     this.#sampledAt = sampledAt
-    let reply = this.#replies.get(name)
-    if (reply === undefined) {
-      reply = new HttpReply({ contentType: JSON_TYPE, body: goJson(make()) })
-      this.#replies.set(name, reply)
-    }
-    return reply
+    return this.#replies.getOrInsertComputed(
+      name,
+      () => new HttpReply({ contentType: JSON_TYPE, body: goJson(make()) }),
+    )
   }
 }
 

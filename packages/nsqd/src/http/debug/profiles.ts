@@ -19,9 +19,7 @@ export async function cpuProfile(ms: number): Promise<Buffer> {
 
 /** Takes a `.heapsnapshot`. This blocks the event loop, and the result contains message bodies. */
 export async function heapSnapshot(): Promise<Buffer> {
-  const parts: Buffer[] = []
-  for await (const part of getHeapSnapshot()) parts.push(part as Buffer)
-  return Buffer.concat(parts)
+  return Buffer.concat(await Array.fromAsync<Buffer>(getHeapSnapshot()))
 }
 
 /** Runs a full garbage collection, which blocks the event loop. */

@@ -1,6 +1,6 @@
 // What a takeover would do to a fleet, and what would go wrong. See docs/dev/deployment.md#taking-over-a-fleet.
 
-import { groupBy, listed } from '@tsq/admin'
+import { listed } from '@tsq/admin'
 import { formatToml } from '@tsq/daemon'
 import { hostChannel, type NsqdOptions, nsqdOptions } from '@tsq/nsqd'
 import { formatSize, isEphemeralName } from '@tsq/protocol'
@@ -174,7 +174,7 @@ function namesOf(nodes: readonly SurveyedNode[], isReplicated: (topic: string) =
   const found = nodes.flatMap(({ host, broadcastAddress, topics }) =>
     topics.map((one) => ({ host, broadcastAddress, ...one })),
   )
-  const byTopic = groupBy(
+  const byTopic = Map.groupBy(
     found.filter((one) => !isEphemeralName(one.topic_name)),
     (one) => one.topic_name,
   )
@@ -188,7 +188,7 @@ function namesOf(nodes: readonly SurveyedNode[], isReplicated: (topic: string) =
     const all = holders.flatMap(({ host, broadcastAddress, channels: some }) =>
       (some ?? []).map((one) => ({ host, broadcastAddress, ...one })),
     )
-    for (const [channel, copies] of groupBy(all, (one) => one.channel_name)) {
+    for (const [channel, copies] of Map.groupBy(all, (one) => one.channel_name)) {
       if (isEphemeralName(channel)) continue
       const name = `${topic}/${channel}`
       const read = copies.filter(({ clients }) => (clients?.length ?? 0) > 0)

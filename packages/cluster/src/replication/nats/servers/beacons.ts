@@ -42,9 +42,7 @@ export class FirstArrivals {
   /** How long after its first arrival this is. */
   delayOf({ from, number }: Pick<Beacon, 'from' | 'number'>, nowMs: number): number {
     const key = `${from} ${number}`
-    const firstMs = this.#times.get(key) ?? nowMs
-    this.#times.set(key, firstMs)
-    return nowMs - firstMs
+    return nowMs - this.#times.getOrInsert(key, nowMs)
   }
 }
 

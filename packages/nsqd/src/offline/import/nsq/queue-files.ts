@@ -145,8 +145,7 @@ export function findQueues(dataPath: string): { queues: DiskQueue[]; invalidName
       invalidNames.push(name)
       continue
     }
-    const names = byBase.get(base) ?? []
-    byBase.set(base, names)
+    const names = byBase.getOrInsert(base, [])
     if (isDataFile(name)) names.push(name)
   }
   const queues = Array.from(byBase, ([base, names]) => readQueue(dataPath, base, names))
