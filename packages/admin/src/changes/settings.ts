@@ -1,5 +1,7 @@
 // Changes the settings of a topic or channel, some of which discard stored messages.
 
+import type { PlainTimes } from '@tsq/protocol/calls'
+
 import type { Admin } from '../api/admin.ts'
 import { AdminError } from '../api/error.ts'
 import { describeFilterPreview } from '../api/operations/filters.ts'
@@ -24,7 +26,7 @@ function changesLimit(change: SettingsChange): boolean {
 export function changingSettings(
   admin: Admin,
   target: Target,
-  change: SettingsChange,
+  change: PlainTimes<SettingsChange>,
   options: TopicSettingsOptions = {},
 ): Change<SettingsResult> {
   const { topic, channel } = target
@@ -96,7 +98,7 @@ async function previewReach(admin: Admin, topic: string): Promise<Preview> {
 async function previewLimits(
   admin: Admin,
   target: Target,
-  change: SettingsChange,
+  change: PlainTimes<SettingsChange>,
 ): Promise<Preview | undefined> {
   if (!changesLimit(change)) return undefined
   const { topic, channel } = target

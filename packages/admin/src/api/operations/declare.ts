@@ -1,3 +1,5 @@
+import type { PlainTimes } from '@tsq/protocol/calls'
+
 import { readAs, type TypeOf } from '../../responses/fields.ts'
 import { hasGuaranteedBacklog } from '../../responses/merging.ts'
 import { DECLARED } from '../../responses/settings.ts'
@@ -18,7 +20,7 @@ export async function declare(
   operation: Operation,
   topic: string,
   channel: string,
-  { schedules, appliedOn = {}, holdForMs, events, ...given }: Declaration,
+  { schedules, appliedOn = {}, holdForMs, events, ...given }: PlainTimes<Declaration>,
   mayWait: boolean,
 ): Promise<TotalResult<Declared>> {
   const values = {

@@ -10,6 +10,7 @@ import { featuresOf, warningMessage } from '@tsq/admin'
 import { describeFilterPreview, type SettingsChange } from '@tsq/admin/api'
 import { changingSettings } from '@tsq/admin/changes'
 import { bodyText, HttpError, type HttpRequest, nearest, type Route } from '@tsq/daemon'
+import type { PlainTimes } from '@tsq/protocol/calls'
 
 import { messageOf } from '../../actions/cluster-admin.ts'
 import { type Plan, planOf } from '../../actions/plan.ts'
@@ -116,10 +117,10 @@ function changing({ admin, sampler }: WriteContext, request: HttpRequest): Plan 
  *
  * @throws {HttpError} 400
  */
-function settingsIn(body: Buffer, subject: 'topic' | 'channel'): SettingsChange {
+function settingsIn(body: Buffer, subject: 'topic' | 'channel'): PlainTimes<SettingsChange> {
   if (Object.keys(jsonBody(body)).length === 0)
     throw new HttpError(400, 'INVALID_SETTING nothing is set')
-  const given = parseSettingsJson(bodyText(body)) as SettingsChange
+  const given = parseSettingsJson(bodyText(body)) as PlainTimes<SettingsChange>
   try {
     checkSettings(given, subject, { maxReqTimeoutMs: Infinity })
     return given

@@ -1,4 +1,4 @@
-// What the values of Temporal mean. `guesses/temporal.test.ts` tests that every option takes them.
+// What the values of Temporal mean. `guesses/temporal.full.test.ts` tests that every option takes them.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
