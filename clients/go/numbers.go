@@ -5,6 +5,9 @@ package tsq
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
+	"errors"
 	"reflect"
 	"strconv"
 	"strings"
@@ -16,21 +19,14 @@ const (
 	exactDigits = 15
 )
 
-var unmarshaler = reflect.TypeFor[json.Unmarshaler]()
+var exactIntegers = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsonv2.WithUnmarshalers(jsonv2.UnmarshalFromFunc(decodeNumber)))
 
 // decodeData is like json.Unmarshal, but an integer beyond ±2^53 in an "any" becomes a json.Number.
 func decodeData(body []byte, into any) error {
-	body = withoutByteOrderMark(body)
-	if !hasLongNumber(body) || !json.Valid(body) {
+	if body = withoutByteOrderMark(body); !hasLongNumber(body) {
 		return json.Unmarshal(body, into)
 	}
-	decoder := json.NewDecoder(bytes.NewReader(body))
-	decoder.UseNumber()
-	if err := decoder.Decode(into); err != nil {
-		return err
-	}
-	restoreFloats(reflect.ValueOf(into))
-	return nil
+	return jsonv2.Unmarshal(body, into, exactIntegers)
 }
 
 // withoutByteOrderMark skips the mark with which editors on Windows begin a file, as nsqd's filters do.
@@ -38,7 +34,7 @@ func withoutByteOrderMark(text []byte) []byte {
 	return bytes.TrimPrefix(text, []byte("\ufeff"))
 }
 
-// hasLongNumber spares most jobs the slower decoding. It also finds digits in a string.
+// hasLongNumber spares most jobs decodeNumber, which doubles the time. It also finds digits in a string.
 func hasLongNumber(body []byte) bool {
 	digits := 0
 	for _, b := range body {
@@ -51,41 +47,23 @@ func hasLongNumber(body []byte) bool {
 	return false
 }
 
-// restoreFloats gives the other numbers in an "any" the type that json.Unmarshal gives them.
-func restoreFloats(value reflect.Value) {
-	if !value.IsValid() || reflect.PointerTo(value.Type()).Implements(unmarshaler) {
-		return // such a type has decoded itself
+// decodeNumber is offered a pointer to every value, since a *any would miss a type such as driver.Value.
+func decodeNumber(decoder *jsontext.Decoder, into any) error {
+	target := reflect.ValueOf(into).Elem()
+	if target.Kind() != reflect.Interface || target.Type().NumMethod() > 0 || decoder.PeekKind() != jsontext.KindNumber {
+		return errors.ErrUnsupported
 	}
-	switch value.Kind() {
-	case reflect.Pointer:
-		restoreFloats(value.Elem())
-	case reflect.Interface:
-		if !value.CanSet() {
-			return
-		}
-		if number, ok := value.Interface().(json.Number); !ok {
-			restoreFloats(value.Elem())
-		} else if float, err := number.Float64(); err == nil && !isLargeInteger(number) {
-			value.Set(reflect.ValueOf(float))
-		}
-	case reflect.Slice, reflect.Array:
-		for i := range value.Len() {
-			restoreFloats(value.Index(i))
-		}
-	case reflect.Map:
-		for _, key := range value.MapKeys() {
-			element := reflect.New(value.Type().Elem()).Elem()
-			element.Set(value.MapIndex(key))
-			restoreFloats(element)
-			value.SetMapIndex(key, element)
-		}
-	case reflect.Struct:
-		for i := range value.NumField() {
-			if field := value.Type().Field(i); field.IsExported() || field.Anonymous && field.Type.Kind() == reflect.Struct {
-				restoreFloats(value.Field(i))
-			}
-		}
+	text, err := decoder.ReadValue()
+	if err != nil {
+		return err
 	}
+	number := json.Number(text)
+	if float, err := number.Float64(); err == nil && !isLargeInteger(number) {
+		target.Set(reflect.ValueOf(float))
+	} else {
+		target.Set(reflect.ValueOf(number))
+	}
+	return nil
 }
 
 func isLargeInteger(number json.Number) bool {

@@ -1,11 +1,11 @@
 package tsq
 
-// encoding/json would take a third of a busy worker's time, so the usual response to /receive is read
-// here in one pass. Anything unusual, including every error, is left to encoding/json.
+// Even encoding/json/v2 would cost a busy worker an eighth of its rate, so the usual response to /receive
+// is read here in one pass. Anything unusual, including every error, is left to encoding/json.
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"unicode/utf8"
 )
 
@@ -190,11 +190,11 @@ func (s *jsonScanner) text() []byte {
 }
 
 func (s *jsonScanner) unusualText(quoted []byte) []byte {
-	var text string
-	if json.Unmarshal(quoted, &text) != nil {
+	text, err := jsontext.AppendUnquote(make([]byte, 0, len(quoted)), quoted)
+	if err != nil {
 		s.fail()
 	}
-	return []byte(text)
+	return text
 }
 
 // closingQuote returns the index of the first quote that is not escaped, or -1.

@@ -2,8 +2,12 @@ package tsq
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
+	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"strings"
 	"testing"
 )
 
@@ -36,5 +40,53 @@ func TestTheQuickReaderAgreesWithEncodingJSON(t *testing.T) {
 		if !reflect.DeepEqual(got, want) {
 			t.Fatalf("%s is read as %+v, want %+v", body, got, want)
 		}
+	}
+}
+
+// unquoted gets a body from encoding/json/v2 without the copy that a string would need.
+type unquoted []byte
+
+func (u *unquoted) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+	quoted, err := decoder.ReadValue()
+	if err == nil {
+		*u, err = jsontext.AppendUnquote(make([]byte, 0, len(quoted)), quoted)
+	}
+	return err
+}
+
+// BenchmarkReceiveReply compares the quick reader with the fastest use of encoding/json/v2.
+func BenchmarkReceiveReply(b *testing.B) {
+	type message struct {
+		receivedMessage
+		Headers map[string]string `json:"headers"`
+		Body    unquoted          `json:"body"`
+	}
+	small := `{"text":"` + strings.Repeat("x", 189) + `"}`
+	large := "[" + strings.Repeat(`{"sku":"A-1234567","name":"a thing","count":12,"price":1999},`, 1000) + "{}]"
+	for _, batch := range []struct {
+		count int
+		data  string
+	}{{1, small}, {100, small}, {10, large}} {
+		one := fmt.Sprintf(`{"token":"%040[1]d","id":"%016[1]d","attempts":1,"published_ms":1700000000000,`+
+			`"publish_id":"%032[1]d","headers":{"##id":"%032[1]d"},"body":%[2]q}`, 1, batch.data)
+		body := []byte(`{"messages":[` + strings.Repeat(one+",", batch.count-1) + one + `],"lease_ms":15000}`)
+		name := fmt.Sprintf("%dx%dB/", batch.count, len(batch.data))
+		b.Run(name+"quick", func(b *testing.B) {
+			for b.Loop() {
+				if reply := (receiveReply{Messages: make([]receivedMessage, 0, batch.count)}); !reply.readUsual(body) {
+					b.Fatal("the response is left to encoding/json")
+				}
+			}
+		})
+		b.Run(name+"v2", func(b *testing.B) {
+			for b.Loop() {
+				reply := struct {
+					Messages []message `json:"messages"`
+				}{make([]message, 0, batch.count)}
+				if err := jsonv2.Unmarshal(body, &reply, jsontext.AllowDuplicateNames(true)); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

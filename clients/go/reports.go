@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"reflect"
@@ -107,13 +109,11 @@ func reportText(kind string, value any, limit int) (string, error) {
 	return string(text), nil
 }
 
+var unescapedHTML = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsontext.EscapeForHTML(false))
+
 // marshalPlain does not escape HTML, which could make a text six times as long.
 func marshalPlain(value any) ([]byte, error) {
-	var buffer bytes.Buffer
-	encoder := json.NewEncoder(&buffer)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(value)
-	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n")), err
+	return jsonv2.Marshal(value, unescapedHTML)
 }
 
 // shortened keeps both ends of a long error, since nsqd cuts out its middle.
