@@ -3,7 +3,7 @@
 client = Client(url, tracing=tsq.otel.tracing())
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import Any
@@ -46,7 +46,9 @@ class _Spans(Tracing):
         self._tracer = PerProcess(partial(trace.get_tracer, "tsq", tracer_provider=provider))
 
     @contextmanager
-    def send(self, topic: str, headers: Sequence[dict[str, str]], is_batch: bool) -> Iterator[None]:
+    def send(
+        self, topic: str, headers: Sequence[dict[str, str]], is_batch: bool
+    ) -> Generator[None]:
         attributes = _attributes_of("send", topic, len(headers), is_batch)
         with self._span(f"send {topic}", None, SpanKind.PRODUCER, attributes, []) as span:
             carried: dict[str, str] = {}
@@ -60,7 +62,7 @@ class _Spans(Tracing):
     @contextmanager
     def process(
         self, topic: str, channel: str, deliveries: Sequence[Delivery], is_batch: bool
-    ) -> Iterator[None]:
+    ) -> Generator[None]:
         attributes = _attributes_of("process", topic, len(deliveries), is_batch)
         attributes["messaging.consumer.group.name"] = channel
         # The span that was active when the consumer started is no parent: its trace never ends.
@@ -90,7 +92,7 @@ class _Spans(Tracing):
         kind: SpanKind,
         attributes: dict[str, Any],
         links: list[Link],
-    ) -> Iterator[Span]:
+    ) -> Generator[Span]:
         start = partial(self._tracer.get().start_span, name, parent, kind, attributes, links)
         span = _safely(start) or trace.INVALID_SPAN
         try:

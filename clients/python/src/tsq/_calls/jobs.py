@@ -58,7 +58,7 @@ class Jobs:
     async def add(self, waiter: Waiter, jobs: list[Outgoing], transaction: object) -> list[Added]:
         members = jobs
         if any(job.children for job in jobs):
-            members = [one for job in jobs for one in job.family]
+            members = [*job.family for job in jobs]
         has_key = any(job.key for job in members)
         if transaction is not None:
             if has_key:

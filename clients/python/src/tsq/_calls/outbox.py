@@ -105,7 +105,7 @@ class Outbox:
 
     async def write(self, waiter: Waiter, transaction: object, jobs: list[Outgoing]) -> None:
         """An invalid job is refused before any SQL runs, so the transaction stays usable."""
-        await self._insert(waiter, transaction, [row for job in jobs for row in self._rows(job)])
+        await self._insert(waiter, transaction, [*self._rows(job) for job in jobs])
 
     async def publish(self, waiter: Waiter, transaction: object, messages: list[Outgoing]) -> None:
         """Like `write`, for events. They have no token, by which the relay knows a job."""

@@ -61,7 +61,7 @@ class PublishOrder:
     async def _lead(self, waiter: Waiter, topic: str, line: deque[_Call]) -> None:
         calls = _calls_that_share(line)
         try:
-            await self._publisher.send(waiter, topic, [one for c in calls for one in c.events])
+            await self._publisher.send(waiter, topic, [*call.events for call in calls])
         except TsqError as error:
             if isinstance(error, RefusedError) and len(calls) > 1:
                 for call in calls:

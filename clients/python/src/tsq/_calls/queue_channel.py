@@ -272,6 +272,6 @@ class QueueChannel(Channel):
             listed = (await one.send_json("GET", "/schedules", waiter))["schedules"]
             if names := {its["name"] for its in listed if its["topic"] == self.topic}:
                 placed[one] = {name: schedules[name] for name in names & schedules.keys()}
-        new = schedules.keys() - {name for own in placed.values() for name in own}
+        new = schedules.keys() - {*own for own in placed.values()}
         placed.setdefault(nodes[0], {}).update({name: schedules[name] for name in new})
         return placed

@@ -252,7 +252,7 @@ async def _search(
             if isinstance(unwrap(error), Postpone):
                 raise
             if failures >= limit:
-                rest = [member for one in parts for member in one]
+                rest = [*one for one in parts]
                 parts = deque([[member for member in rest if member.would_die_of(error)]])
                 for member in rest:
                     if not member.would_die_of(error):

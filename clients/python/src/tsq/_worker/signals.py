@@ -3,7 +3,7 @@
 import os
 import signal
 import threading
-from collections.abc import Iterator
+from collections.abc import Generator
 from contextlib import contextmanager
 from types import FrameType
 from typing import Any, Protocol
@@ -24,7 +24,7 @@ _has_stopped_main = threading.Event()
 
 
 @contextmanager
-def stop_on_signals() -> Iterator[Stop]:
+def stop_on_signals() -> Generator[Stop]:
     """Yield an event that the first signal sets. A second signal ends the process.
 
     Python lets only the main thread handle signals, so workers on other threads are stopped only

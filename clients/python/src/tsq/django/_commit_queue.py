@@ -39,7 +39,7 @@ def check_jobs(queue: Queue, jobs: list[Outgoing]) -> None:
         raise ValueError(problem)
     if any(one.key for job in jobs for one in job.family):
         run(queue._jobs.check_key_in_transaction(Waiter()))
-    run(queue._jobs.check_size(Waiter(), [one for job in jobs for one in job.family]))
+    run(queue._jobs.check_size(Waiter(), [*job.family for job in jobs]))
 
 
 def add_after_commit(

@@ -4,7 +4,7 @@ import asyncio
 import os
 import socket
 import traceback
-from collections.abc import Iterator
+from collections.abc import Generator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from datetime import datetime
@@ -166,7 +166,7 @@ def _running_result(backend: Any, job: Job, queue: str | None) -> Any:
 
 
 @contextmanager
-def _failing_at_limit(run: Run) -> Iterator[None]:
+def _failing_at_limit(run: Run) -> Generator[None]:
     """However a task ends after its limit, it raises the error that says so."""
     try:
         yield

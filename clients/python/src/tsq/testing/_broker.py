@@ -8,7 +8,7 @@ import shlex
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
@@ -100,7 +100,7 @@ class Broker:
     @contextmanager
     def _run(
         self, topic: str, handler: EventHandler, channel: str
-    ) -> Iterator[tuple[Consumer, Callable[[], object]]]:
+    ) -> Generator[tuple[Consumer, Callable[[], object]]]:
         """Yields a consumer, and a function that waits until it is to stop."""
         failures: list[BaseException] = []
         has_ended = False

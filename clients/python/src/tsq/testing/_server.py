@@ -2,7 +2,7 @@
 
 import asyncio
 import time
-from collections.abc import Coroutine, Iterator
+from collections.abc import Coroutine, Generator, Iterator
 from contextlib import ExitStack, contextmanager
 from contextvars import Context, copy_context
 from heapq import nsmallest
@@ -190,7 +190,7 @@ class FakeServer:
         raise RuntimeError(f"{queue} still has jobs that are due, after {_MAX_RUNS} runs")
 
     @contextmanager
-    def _running(self, topic: FakeTopic, entry: Entry) -> Iterator[Json]:
+    def _running(self, topic: FakeTopic, entry: Entry) -> Generator[Json]:
         entry.notices = Notices()
         entry.state, entry.has_held, entry.is_replaced = "running", False, False
         entry.attempts += 1

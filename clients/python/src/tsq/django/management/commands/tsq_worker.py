@@ -7,7 +7,7 @@ import sys
 import threading
 import time
 from argparse import ArgumentParser
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator
 from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
 from typing import Any
@@ -220,7 +220,7 @@ def _reuse_caches() -> None:
 
 
 @contextmanager
-def _like_a_request(topic: str, hook: Callable[[Job], Any], job: Job) -> Iterator[None]:
+def _like_a_request(topic: str, hook: Callable[[Job], Any], job: Job) -> Generator[None]:
     label, began = printable(f"{job.id} ({job.name}, attempt {job.attempts})"), time.monotonic()
     log.debug("%s: %s starts", topic, label)
     _reuse_caches()
