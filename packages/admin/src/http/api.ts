@@ -255,7 +255,7 @@ export class Api {
     const fail = (message: string, status: number, cause?: unknown): never => {
       throw new SourceError(message, address, status, cause)
     }
-    const target = parseUrl(url) ?? fail(`${verb} "${url}": not a URL`, 0)
+    const target = URL.parse(url) ?? fail(`${verb} "${url}": not a URL`, 0)
     const response = await client
       .request(target, {
         method: METHODS[verb],
@@ -318,14 +318,6 @@ const REASONS: Readonly<Record<string, string>> = {
   EHOSTUNREACH: 'no route to host',
   HPE_INVALID_CONSTANT: 'the response is not HTTP; is this a TCP port?',
   ERR_TLS_CERT_ALTNAME_INVALID: 'the certificate does not match the host name',
-}
-
-function parseUrl(url: string): URL | undefined {
-  try {
-    return new URL(url)
-  } catch {
-    return undefined
-  }
 }
 
 function isHttps(address: string): boolean {

@@ -94,7 +94,7 @@ export function baseUrlOf({ headers }: HttpRequest): string {
     headers[name]?.toString().split(',')[0]?.trim()
   const scheme = first('x-forwarded-proto') === 'https' ? 'https' : 'http'
   const address = `${scheme}://${first('x-forwarded-host') ?? headers.host ?? ''}`
-  return (URL.canParse(address) ? new URL(address).origin : 'http://localhost') + BASE
+  return (URL.parse(address)?.origin ?? 'http://localhost') + BASE
 }
 
 /** The address of another page of the feed, with the same enrichment. */

@@ -219,7 +219,7 @@ export class Keys {
 
   #pathOf(action = ''): string {
     const base = `http://host${this.#path}`
-    return URL.canParse(action, base) ? new URL(action, base).pathname : this.#path
+    return URL.parse(action, base)?.pathname ?? this.#path
   }
 }
 

@@ -23,7 +23,7 @@ export function crossSiteError({ headers }: HttpRequest): HttpError | undefined 
   const page = new URL(origin)
   // As a URL, so that letter case and an explicit default port make no difference.
   const target = `${page.protocol}//${host}`
-  if (URL.canParse(target) && new URL(target).host === page.host) return undefined
+  if (URL.parse(target)?.host === page.host) return undefined
   const name = forwarded === undefined ? 'Host' : 'X-Forwarded-Host'
   return refusal(
     `the page is at ${page.host}, but the ${name} header is ${host}. ` +
