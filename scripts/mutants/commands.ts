@@ -46,9 +46,9 @@ export const COMMAND_MUTANTS: readonly Mutant[] = [
   ),
   permitted(
     "shows a publisher the handlers' errors",
-    'nsqd/dist/src/http/admin/message-route.js',
-    '!mayRead &&',
-    'false &&',
+    'nsqd/dist/src/http/jobs/by-id.js',
+    'grant ? visibleTo(grant, call, answer) : answer',
+    'answer',
   ),
   generated(
     'generates a cluster in which anyone can tombstone',

@@ -147,14 +147,3 @@ export function canRetryHelp(code: string): boolean {
   if (Object.hasOwn(CODES, code)) return CODES[code as keyof typeof CODES]
   return !PARAMETER_CODE.test(code)
 }
-
-/** The detail of `MESSAGE_NOT_FOUND` for a stored message that the filters have skipped. */
-export function filteredDetail(channel: string | undefined): string {
-  return channel === undefined
-    ? "no channel's filter has accepted it"
-    : `the filter of channel ${channel} has not accepted it`
-}
-
-export function isFilteredDetail(detail = ''): boolean {
-  return detail.endsWith(' accepted it')
-}

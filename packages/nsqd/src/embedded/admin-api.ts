@@ -5,10 +5,10 @@ import { adminRoutes } from '../http/admin/admin-routes.ts'
 import { messageRoute } from '../http/admin/message-route.ts'
 import { scheduleRoutes } from '../http/admin/schedule-routes.ts'
 import { callsRoute } from '../http/jobs/calls-route.ts'
+import { cancelRoute, promoteRoute } from '../http/jobs/change-routes.ts'
 import { countsRoute } from '../http/jobs/counts-route.ts'
 import { declareRoute } from '../http/jobs/declare-route.ts'
 import { listRoute } from '../http/jobs/list-route.ts'
-import { promoteRoute } from '../http/jobs/promote-route.ts'
 import { rerunRoute } from '../http/jobs/rerun-route.ts'
 import { replaceRoute } from '../http/jobs/replace-route.ts'
 import { watchRoute } from '../http/jobs/watch-route.ts'
@@ -69,7 +69,8 @@ export function embeddedRoutes(
     strict(messageRoute({ broker, slicer, statsSource })),
     strict(listRoute({ broker, slicer, statsSource })),
     strict(countsRoute({ broker })),
-    strict(promoteRoute({ broker, slicer })),
+    strict(cancelRoute(jobHost)),
+    strict(promoteRoute(jobHost)),
     strict(rerunRoute({ broker, slicer })),
     ...scheduleRoutes({ broker, schedules, slicer, options: { httpAuth: false } }).map(strict),
   ]

@@ -1,6 +1,7 @@
 import { IgnoredInput, type Route } from '@tsq/daemon'
 
 import { Cluster } from '../jobs/cluster/nodes.ts'
+import { answerPeers } from '../jobs/cluster/peer-calls.ts'
 import { JobCalls } from '../jobs/job-calls.ts'
 import { OFFERS_PATH, offersOf } from '../shared-topics/offers.ts'
 import { metricsRoute } from '../stats/metrics/route.ts'
@@ -12,10 +13,10 @@ import { configRoutes } from './config-routes.ts'
 import { debugRoutes } from './debug/debug-routes.ts'
 import type { HttpHost } from './host.ts'
 import { callsRoute } from './jobs/calls-route.ts'
+import { cancelRoute, promoteRoute } from './jobs/change-routes.ts'
 import { countsRoute } from './jobs/counts-route.ts'
 import { declareRoute } from './jobs/declare-route.ts'
 import { listRoute } from './jobs/list-route.ts'
-import { promoteRoute } from './jobs/promote-route.ts'
 import { rerunRoute } from './jobs/rerun-route.ts'
 import { replaceRoute } from './jobs/replace-route.ts'
 import { watchRoute } from './jobs/watch-route.ts'
@@ -37,6 +38,7 @@ import { growRoute } from './admin/grow-route.ts'
 export function nsqdRoutes(nsqd: HttpHost): Route[] {
   const ignored = new IgnoredInput(nsqd.logger)
   const calls = new JobCalls(nsqd, new Cluster(nsqd))
+  answerPeers(nsqd)
   const routes = [
     ...statusRoutes(nsqd),
     metricsRoute(nsqd),
@@ -56,6 +58,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     replaceRoute(nsqd, calls),
     listRoute(nsqd),
     countsRoute(nsqd),
+    cancelRoute(nsqd),
     promoteRoute(nsqd),
     rerunRoute(nsqd),
     ...configRoutes(nsqd),

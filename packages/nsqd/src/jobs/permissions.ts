@@ -84,7 +84,7 @@ export function runsQueue(
 }
 
 /** Leaves out the handlers' errors that the user may not read, since an error may quote its job. */
-export function visibleTo(grant: Grant, call: JobCall, reply: NodeReply): NodeReply {
+export function visibleTo<R extends NodeReply>(grant: Grant, call: JobCall, reply: R): R {
   if (!isAnswer(reply) || reply.job === undefined) return reply
   const shown = (job: JobView): JobView =>
     grant.allows('subscribe', call.topic, job.channel ?? call.channel ?? '')

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { parseKeepingHeaders } from '../../src/http/cluster/raw-headers.ts'
 import { ENDPOINTS } from '../../src/http/spec/endpoints.ts'
 import { takesCluster } from '../../src/http/spec/scopes.ts'
 import type { Nsqd } from '../../src/index.ts'
@@ -89,9 +88,21 @@ test("the caller's permissions apply", async (t) => {
   assert.ok(text.includes('deferred') && !text.includes('private'), text)
 })
 
-test('headers stay as they were published', () => {
-  const headers = String.raw` {"n":12345678901234567890,"headers":{"a":"}\"\\"}}`
-  const message = String.raw`{"error":",\"headers\":{","headers":${headers}}`
-  const expected = { error: ',"headers":{', headers }
-  assert.deepEqual(parseKeepingHeaders(`[${message},${message}]`), [expected, expected])
+test('the numbers in headers keep their digits', async (t) => {
+  const nsqd = await runNsqd(t, { topics })
+  await publish(nsqd)
+  const numbers = '"n":12345678901234567890,"x":[0.12345678901234567890123,1e999]'
+  const call = { op: 'replace', topic: 't', id: 'a', body: 'x', headers_json: `{${numbers}}` }
+  await send(nsqd, 'POST /calls', JSON.stringify({ calls: [call] }))
+  for (const path of ['/peek?', '/channel/messages?', '/message?publish_id=a&max_bytes=9&']) {
+    const { text } = await send(nsqd, `GET ${path}topic=t&channel=c&cluster=true`)
+    assert.ok(text.includes(numbers), text)
+  }
+})
+
+test('a cancellation finds no message with an id of the wrong form', async (t) => {
+  const nsqd = await runNsqd(t, { topics })
+  await publish(nsqd)
+  for (const query of ['id=7', 'id=7&cluster=true', `id=${'z'.repeat(16)}`])
+    assert.equal((await send(nsqd, `POST /message/cancel?topic=t&${query}`)).status, 404, query)
 })

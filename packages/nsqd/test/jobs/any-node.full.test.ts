@@ -331,7 +331,7 @@ test("only the leader of its id's partition is asked about a pending message", a
   const cluster = await start()
   const [node] = cluster.nodes
   for (const id of IDS) await publish(node!, `topic=parts&id=${id}&defer=30m`)
-  const sent = t.mock.method(node!.process.coordinator.routes, 'send').mock
+  const sent = t.mock.method(node!.process.coordinator.routes, 'sendJobs').mock
   const ask = async (line: string): Promise<[number, unknown, number]> => {
     sent.resetCalls()
     const reply = await send(node!, `${line}&topic=parts&cluster=true`)

@@ -64,7 +64,7 @@ test('with a reused id, find gives the latest run, and the list has all, newest 
   const { messages } = await admin.listMessages('mail', 'workers', { state: 'finished' })
   assert.deepEqual((await queue.find(messages[2]!.id))!.data, [3, 1])
   await assert.rejects(admin.findMessage('mail', { publishId: 'never' }), {
-    message: new RegExp(`records of channel workers go back to ${messages[3]!.record!.finished}$`),
+    message: new RegExp(`records go back to ${messages[3]!.record!.finished}$`),
   })
 })
 

@@ -34,8 +34,6 @@ const KEPT_MS = 30_000
  * forwarded publishes.
  */
 const MAX_IN_FLIGHT = 256
-/** The routes that use the direct connection. Other routes may scan a log for seconds. */
-const QUICK = /^\/message(?:\/cancel|\/promote)?\?/
 
 const OWNER = json.object<KnownOwner>({
   streamName: ['streamName', json.string],
@@ -121,17 +119,12 @@ export class RouteCalls {
   }
 
   /**
-   * Runs a route on another node. Gives up before `timeoutMs` if the node no longer announces
-   * itself.
+   * Runs a route on another node. That may scan a log for seconds, so it does not use the direct
+   * connection. Gives up before `timeoutMs` if the node no longer announces itself.
    */
   send(node: string, call: RouteCall, timeoutMs: number): Promise<RouteAnswer | NoAnswer> {
-    return this.#send(
-      node,
-      'route',
-      json.toBytes(CALL, call),
-      timeoutMs,
-      QUICK.test(call.url),
-      (bytes) => json.parse(ANSWER, bytes),
+    return this.#send(node, 'route', json.toBytes(CALL, call), timeoutMs, false, (bytes) =>
+      json.parse(ANSWER, bytes),
     )
   }
 

@@ -1,6 +1,5 @@
 import type { Route } from '@tsq/daemon'
 
-import { cancelRoutes } from './cancel-routes.ts'
 import { channelRoutes } from './channel-routes.ts'
 import { copyRoutes } from './copy-routes.ts'
 import { deadRoutes } from './dead-routes.ts'
@@ -18,7 +17,6 @@ export function adminRoutes(host: AdminHost): Route[] {
     keyRoutes,
     seekRoutes,
     deadRoutes,
-    cancelRoutes,
     settingsRoutes,
     copyRoutes,
   ].flatMap((routes) => routes(host))

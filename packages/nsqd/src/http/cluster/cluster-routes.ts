@@ -1,11 +1,14 @@
 // Makes a node answer for the whole cluster if a request has `cluster=true`.
 // See docs/dev/calls-across-nodes.md#any-node-answers-for-the-cluster.
 
+import type { Broker } from '@tsq/broker'
 import { HttpError, HttpReply, type HttpRequest, type Route } from '@tsq/daemon'
 import type { HttpErrorCode } from '@tsq/daemon/error-codes'
 
+import { Cluster, type Nodes } from '../../jobs/cluster/nodes.ts'
 import { OFFERS_PATH } from '../../shared-topics/offers.ts'
 import type { HttpHost } from '../host.ts'
+import { adapted } from '../jobs/adapting.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 import { forCluster } from '../spec/parameters.ts'
 import { type ClusterRoute, scopeOf, takesCluster } from '../spec/scopes.ts'
@@ -22,24 +25,29 @@ import {
 } from './changes.ts'
 import { settleDead } from './dead-letters.ts'
 import { Inquiry } from './inquiry.ts'
-import { count, listDead, listKeys, listPages, peek } from './lists.ts'
+import { cancel, count, find, promote, replace, rerun } from './job-routes.ts'
+import { listDead, listKeys, listPages, peek } from './lists.ts'
 import { joinMembers } from './members.ts'
-import { cancel, find, promote, replace, rerun } from './one-message.ts'
 import { stats } from './stats.ts'
 
 /** @param route acts on this node alone. */
 type Handler = (inquiry: Inquiry, host: HttpHost, route: Route) => Promise<object | undefined>
+/** @param nodes those that may have jobs of the request's topic. */
+type JobHandler = (inquiry: Inquiry, nodes: Nodes, broker: Broker) => Promise<object>
 
-const HANDLERS: Readonly<Record<ClusterRoute, Handler>> = {
-  'GET /peek': peek,
-  'GET /channel/messages': listPages,
+const JOB_HANDLERS = {
   'GET /channel/counts': count,
-  'GET /channel/keys': listKeys,
   'GET /message': find,
   'POST /message/cancel': cancel,
   'POST /message/promote': promote,
   'POST /message/rerun': rerun,
   'POST /message/replace': replace,
+} satisfies Partial<Record<ClusterRoute, JobHandler>>
+
+const HANDLERS: Readonly<Record<Exclude<ClusterRoute, keyof typeof JOB_HANDLERS>, Handler>> = {
+  'GET /peek': peek,
+  'GET /channel/messages': listPages,
+  'GET /channel/keys': listKeys,
   'POST /topic/empty': empty,
   'POST /channel/empty': empty,
   'GET /dead/list': listDead,
@@ -77,22 +85,25 @@ const ELSEWHERE = 'only this node was asked, and other nodes may have it: add cl
 
 /** @param routes act on this node alone. Their guards must be added afterwards. */
 export function withClusterScope(routes: readonly Route[], host: HttpHost): Route[] {
+  // Nodes of 0.9.0 also ask for `/info`, and send their requests for single messages this way.
   const offered = routes.filter(
     (one) => takesCluster(nameOf(one)) || ['/info', OFFERS_PATH].includes(one.path),
   )
   const membersFor = joinMembers(host, offered)
+  const cluster = new Cluster(host)
   return routes.map((route) => {
     const name = nameOf(route)
     if (!takesCluster(name)) return route
     // Replicated nodes share their schedules, whatever the topic.
     const isSchedule = route.path.startsWith('/schedule')
-    const wide = strict({
-      ...route,
-      handle: (request) => {
-        const members = membersFor(isSchedule ? undefined : request.query.get('topic'), request)
-        return HANDLERS[name](new Inquiry(request, members), host, route)
-      },
-    })
+    const handle: Route['handle'] = (request) => {
+      const topic = isSchedule ? undefined : request.query.get('topic')
+      const inquiry = new Inquiry(request, membersFor(topic, request))
+      return isAboutJobs(name)
+        ? JOB_HANDLERS[name](inquiry, cluster.nodesOf(topic ?? ''), host.broker)
+        : HANDLERS[name](inquiry, host, route)
+    }
+    const wide = strict(adapted({ ...route, handle }))
     return {
       ...route,
       handle: (request) => {
@@ -103,6 +114,10 @@ export function withClusterScope(routes: readonly Route[], host: HttpHost): Rout
       },
     }
   })
+}
+
+function isAboutJobs(name: string): name is keyof typeof JOB_HANDLERS {
+  return Object.hasOwn(JOB_HANDLERS, name)
 }
 
 function nameOf({ method, path }: Route): string {

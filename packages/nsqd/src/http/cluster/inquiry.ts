@@ -1,10 +1,8 @@
 import { gapsIn, type NoAnswer } from '@tsq/cluster'
 import { bodyText, HttpError, type HttpRequest } from '@tsq/daemon'
-import { isFilteredDetail } from '@tsq/daemon/error-codes'
 import { parseBoolean } from '@tsq/protocol'
 
 import type { Answer, Member, Members } from './members.ts'
-import { parseKeepingHeaders } from './raw-headers.ts'
 
 /**
  * The "not found" codes, the most specific first. A node that lacks only the message shows that the
@@ -15,6 +13,7 @@ const NOT_FOUND = ['MESSAGE_NOT_FOUND', 'CHANNEL_NOT_FOUND', 'TOPIC_NOT_FOUND']
 const MAX_REASONS = 10
 
 type Params = Readonly<Record<string, string | undefined>>
+type Parse = (text: string) => unknown
 
 /** What to ask a node. By default, the node gets the caller's own request. */
 export interface Question {
@@ -61,19 +60,6 @@ export class Inquiry {
     return { member, answer, isChange: changes(method!, query.get('dry_run')) }
   }
 
-  /** Like {@link ask} with the caller's own route and parameters, but without the request's body. */
-  async forward(member: Member, route: string): Promise<Outcome> {
-    const { method, query } = this.request
-    let url = route.slice(method.length + 1)
-    let separator = '?'
-    for (const name of query.names()) {
-      url += `${separator}${encodeURIComponent(name)}=${encodeURIComponent(query.get(name)!)}`
-      separator = '&'
-    }
-    const answer = await member.run({ method, url, body: '' })
-    return { member, answer, isChange: changes(method, query.get('dry_run')) }
-  }
-
   /**
    * Asks one member, and resolves to its response.
    *
@@ -84,17 +70,18 @@ export class Inquiry {
     const { answer } = outcome
     if ('reason' in answer) throw new Answers([outcome], this.members, []).incomplete()
     if (answer.status !== 200) throw errorOf(answer)
-    return parseKeepingHeaders(answer.text) as T
+    return JSON.parse(answer.text || '{}') as T
   }
 
-  async askAll<T>(question?: Question): Promise<Answers<T>> {
-    return this.judge(await Promise.all(this.members.all().map((one) => this.ask(one, question))))
+  async askAll<T>(question?: Question, parse?: Parse): Promise<Answers<T>> {
+    const outcomes = await Promise.all(this.members.all().map((one) => this.ask(one, question)))
+    return this.judge(outcomes, parse)
   }
 
   /** @param outcomes one for each member. */
-  async judge<T>(outcomes: readonly Outcome[]): Promise<Answers<T>> {
+  async judge<T>(outcomes: readonly Outcome[], parse?: Parse): Promise<Answers<T>> {
     const outsiders = await this.members.outsiders(this.request.query.get('topic') || undefined)
-    return new Answers(outcomes, this.members, outsiders)
+    return new Answers(outcomes, this.members, outsiders, parse)
   }
 
   /** Some of the caller's parameters, as they were written. */
@@ -128,14 +115,19 @@ export function incomplete(missing: readonly string[]): HttpError {
 }
 
 /** What the members have answered to one question, and what those answers lack. */
-export class Answers<T> {
+class Answers<T> {
   /** The successful answers. */
   readonly found: Found<T>[] = []
   readonly marks: Marks
   readonly #errors: HttpError[] = []
   #mayHaveChanged = false
 
-  constructor(outcomes: readonly Outcome[], members: Members, outsiders: readonly string[]) {
+  constructor(
+    outcomes: readonly Outcome[],
+    members: Members,
+    outsiders: readonly string[],
+    parse: Parse = JSON.parse,
+  ) {
     const failures: string[] = []
     const gone: string[] = []
     const answered: Answer[] = []
@@ -147,7 +139,7 @@ export class Answers<T> {
         reasons.push(`${node} did not answer (${answer.reason})`)
         this.#mayHaveChanged ||= isInDoubt
       } else if (answer.status === 200) {
-        this.found.push({ member, node, body: parseKeepingHeaders(answer.text) as T })
+        this.found.push({ member, node, body: parse(answer.text || '{}') as T })
         answered.push(answer)
       } else {
         const error = errorOf(answer)
@@ -184,17 +176,12 @@ export class Answers<T> {
     if (this.found.length > 0 && isEnough) return this
     if (!this.isComplete) throw this.incomplete()
     if (this.found.length > 0) return this
-    throw this.notFound()
+    throw this.#notFound()
   }
 
   /** The error for complete answers of which none is a success. */
-  notFound(): HttpError {
-    const filtered = this.#errors.find(({ detail }) => isFilteredDetail(detail))
-    if (filtered !== undefined) return filtered
-    // The detail says how far back a node's finished records go. Report the latest of those times,
-    // since only that time holds for all nodes.
-    const byDetail = this.#errors.toSorted((a, b) => ((a.detail ?? '') < (b.detail ?? '') ? 1 : -1))
-    return byDetail.toSorted(
+  #notFound(): HttpError {
+    return this.#errors.toSorted(
       (a, b) => NOT_FOUND.indexOf(a.message) - NOT_FOUND.indexOf(b.message),
     )[0]!
   }

@@ -3,7 +3,6 @@
 
 import { heldThroughout, type Holdings, type NoAnswer, type RouteCall } from '@tsq/cluster'
 import { callRoute, HttpError, type HttpRequest, parseQuery, type Route } from '@tsq/daemon'
-import type { TopicName } from '@tsq/protocol'
 
 import { NO_NATS, outsidersOf } from '../../jobs/cluster/outsiders.ts'
 import { CHANGE_MS, READ_MS } from '../../jobs/cluster/peer-calls.ts'
@@ -23,13 +22,6 @@ export interface Member {
   run(call: RouteCall): Promise<Answer | NoAnswer>
 }
 
-/** Where a pending message with a publish id is, if there is one. */
-export interface Home {
-  readonly shards: readonly number[]
-  /** The HTTP addresses of the shards' leaders, as last announced. */
-  readonly nodes: readonly string[]
-}
-
 export interface Members {
   readonly self: Member
   readonly isReplicated: boolean
@@ -39,8 +31,6 @@ export interface Members {
    * @throws {HttpError} 503 if the other nodes cannot be asked.
    */
   all(): readonly Member[]
-  /** Undefined unless the id alone determines the partition. */
-  homeOf(publishId: string): Home | undefined
   /**
    * A sentence for each node outside {@link all} that may have the topic. Without a topic, every
    * node outside {@link all} is named.
@@ -83,18 +73,6 @@ export function joinMembers(
     }))
   }
 
-  function homeOf(topic: string | undefined, publishId: string): Home | undefined {
-    const coordinator = replication?.coordinator
-    const shards = coordinator?.routing.routers.get(topic as TopicName)?.shardsOfId(publishId)
-    if (shards === undefined) return undefined
-    const nodes: string[] = []
-    for (const shard of shards) {
-      const leader = coordinator!.peers.leaderOf(shard)
-      if (leader !== undefined) nodes.push(leader.node.address)
-    }
-    return { shards, nodes }
-  }
-
   const outsiders = (topic: string | undefined): Promise<string[]> => outsidersOf(host, topic)
 
   if (replication !== undefined) replication.answerRoute = answer
@@ -104,13 +82,11 @@ export function joinMembers(
       node: host.addresses.http,
       run: (call: RouteCall) => (isReplicated ? answer : runHere)(call, caller),
     }
-    if (!isReplicated)
-      return { self, isReplicated, all: () => [self], homeOf: () => undefined, outsiders }
+    if (!isReplicated) return { self, isReplicated, all: () => [self], outsiders }
     return {
       self,
       isReplicated,
       all: () => [self, ...others()].toSorted((a, b) => (a.node < b.node ? -1 : 1)),
-      homeOf: (publishId) => homeOf(topic, publishId),
       outsiders: () => Promise.resolve(replication.coordinator === undefined ? [NO_NATS] : []),
     }
   }

@@ -34,8 +34,8 @@ export function listRoute(host: Pick<JobHost, 'broker' | 'slicer' | 'statsSource
   })
 }
 
-export function pagesReply(
-  logs: readonly Pick<Peeked, 'messages'>[] = [],
+function pagesReply(
+  logs: readonly Pick<Peeked, 'messages'>[],
   others: Omit<ResponseBody<'MessagePages'>, 'logs'>,
 ): HttpReply {
   const rest = JSON.stringify(others).slice(1, -1)

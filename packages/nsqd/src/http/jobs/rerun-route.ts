@@ -2,6 +2,7 @@ import type { ResponseBody } from '@tsq/admin/responses'
 import type { Route } from '@tsq/daemon'
 
 import { callErrorOf } from '../../jobs/call-error.ts'
+import { recordsSince } from '../../jobs/operations/ended.ts'
 import { rerunMessage } from '../../jobs/operations/rerun.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { adapted, notFound } from './adapting.ts'
@@ -19,7 +20,8 @@ export function rerunRoute(host: AdminHost): Route {
       const result = await rerunMessage(host, topic, name, params.id(request)).catch(
         (error: unknown) => Promise.reject(callErrorOf(error, topic)),
       )
-      if (result === undefined) throw notFound(host.broker, topic, [name])
+      if (result === undefined)
+        throw notFound(name, { records_since: recordsSince(host.broker, topic, name) })
       return { result }
     },
   })

@@ -7,12 +7,13 @@ import {
   type AddCall,
   chooseAnswer,
   type ChildrenCall,
-  type CountsCall,
   homeOf,
   isDecisive,
   type JobAnswer,
   type JobCall,
   type JobCountsView,
+  type JobRefusal,
+  type JobUnknown,
   type ListCall,
   type ReplaceCall,
   type ScheduleCall,
@@ -48,7 +49,7 @@ export async function askNodes(
   // Other nodes may have dead jobs with the id too, and a drop must not be made in part.
   const refusal = call.op === 'drop' ? await unlessAlone(nodes) : undefined
   if (refusal !== undefined) return refusal
-  if (call.op === 'counts') return count(nodes, call)
+  if (call.op === 'counts') return count(await askAll(nodes, call))
   if (call.op === 'add' || call.op === 'replace') return store(broker, nodes, call)
   if (call.op === 'retry' || call.op === 'rerun') return runAgain(nodes, call)
   return (await search(nodes, call)).reply
@@ -59,7 +60,7 @@ export async function askNodes(
  * partition can. Any other answer needs all nodes, because an ended job may be in a partition of an
  * earlier layout, which the catalog no longer knows.
  */
-async function search(nodes: Nodes, call: Search): Promise<Searched> {
+export async function search(nodes: Nodes, call: Search): Promise<Searched> {
   // Any partition may have an earlier dead job with the id, whatever the leader has.
   const home = call.id === undefined || call.op === 'drop' ? undefined : nodes.homeOf(call.id)
   let first: Asked | undefined
@@ -116,16 +117,25 @@ async function store(
   nodes: Nodes,
   call: AddCall | ReplaceCall,
 ): Promise<NodeReply> {
-  const topic = broker.find(call.topic)
+  const node = await nodeToStore(broker, nodes, call)
+  return 'outcome' in node ? node : askOne(nodes, node, call)
+}
+
+/** The node that must add or replace the job with a publish id, or else why that is not known. */
+export async function nodeToStore(
+  broker: Broker,
+  nodes: Nodes,
+  { topic: name, id, key = id, timeout_ms }: Pick<AddCall, 'topic' | 'id' | 'key' | 'timeout_ms'>,
+): Promise<Node | JobRefusal | JobUnknown> {
+  const topic = broker.find(name)
   // No search is needed in two cases. For a partitioned topic, any node forwards the replacement to
   // its partition. Without `track_ids`, any node refuses the replacement.
   if (topic !== undefined && (topic.router !== undefined || topic.intake.tracked === undefined))
-    return askOne(nodes, nodes.self, call)
-  const { topic: name, id, timeout_ms } = call
+    return nodes.self
   const { reply, node, survey } = await search(nodes, { op: 'locate', topic: name, id, timeout_ms })
   // A node that does not answer may have the earlier job, and is no reason to add one to another.
   if (!isAnswer(reply)) return reply
-  return askOne(nodes, reply.outcome === 'absent' ? homeIn(survey!, call.key ?? id) : node!, call)
+  return reply.outcome === 'absent' ? homeIn(survey!, key) : node!
 }
 
 /**
@@ -147,8 +157,7 @@ async function askOne(nodes: Nodes, node: Node, call: NodeCall): Promise<NodeRep
 }
 
 /** A count needs every part of the topic. */
-async function count(nodes: Nodes, call: CountsCall): Promise<NodeReply> {
-  const survey = await askAll(nodes, call)
+export async function count(survey: Survey): Promise<NodeReply> {
   const failure = await survey.failure()
   if (failure !== undefined) return failure
   const all = survey.answers.map(({ counts }) => counts!)

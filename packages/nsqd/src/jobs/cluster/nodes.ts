@@ -63,7 +63,6 @@ export class Cluster {
   /** By topic, the question to discovery that is in flight. */
   readonly #asking = new Map<string, Promise<readonly string[]>>()
 
-  /** Also begins to answer the other nodes. */
   constructor(host: NodeHost) {
     this.#host = host
     this.#peers = new PeerCalls(host)
@@ -82,6 +81,13 @@ export class Cluster {
       ? () => this.#sharedOutsiders(topic)
       : () => outsidersOf(host, topic)
     return loneNode(host, host.addresses.http, ask)
+  }
+
+  /** The nodes of a topic, for a caller that needs them even if this node is the only one. */
+  nodesOf(topic: string): Nodes {
+    const host = this.#host
+    if (host.replication?.isReplicated(topic) === true) return this.#replicated(topic)
+    return loneNode(host, host.addresses.http, () => outsidersOf(host, topic))
   }
 
   #sharedOutsiders(topic: string): Promise<readonly string[]> {

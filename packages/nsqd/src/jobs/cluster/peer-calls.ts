@@ -49,8 +49,6 @@ export class PeerCalls {
 
   constructor(host: JobHost) {
     this.#host = host
-    if (host.replication !== undefined)
-      host.replication.answerJobs = async (request) => this.#serve(request as PeerRequest)
   }
 
   /** @param nodeId undefined for this node. */
@@ -95,23 +93,28 @@ export class PeerCalls {
   }
 
   #request(nodeId: string | undefined, request: PeerRequest): Eventually<PeerResponse | NoAnswer> {
-    if (nodeId === undefined) return this.#serve(request)
+    if (nodeId === undefined) return serve(this.#host, request)
     const first = request.calls[0]!
     const { routes } = this.#host.replication!.coordinator!
     const timeoutMs = isChange(first) ? CHANGE_MS : READ_MS
     return routes.sendJobs<PeerResponse>(nodeId, request, timeoutMs, !isLarge(first))
   }
+}
 
-  #serve({ calls }: PeerRequest): Eventually<PeerResponse> {
-    const host = this.#host
-    const replication = host.replication!
-    const { topic } = calls[0]!
-    const before = replication.holdingsOf(topic)
-    const all = answerAll(host.broker.clock, calls, (call) => runLocally(host, call))
-    if (!(all instanceof Promise)) return { replies: all, holdings: before }
-    return andThen(all, (replies) => ({
-      replies,
-      holdings: heldThroughout(before, replication.holdingsOf(topic)),
-    }))
-  }
+/** Begins to answer the calls of the other nodes. */
+export function answerPeers(host: JobHost): void {
+  if (host.replication !== undefined)
+    host.replication.answerJobs = async (request) => serve(host, request as PeerRequest)
+}
+
+function serve(host: JobHost, { calls }: PeerRequest): Eventually<PeerResponse> {
+  const replication = host.replication!
+  const { topic } = calls[0]!
+  const before = replication.holdingsOf(topic)
+  const all = answerAll(host.broker.clock, calls, (call) => runLocally(host, call))
+  if (!(all instanceof Promise)) return { replies: all, holdings: before }
+  return andThen(all, (replies) => ({
+    replies,
+    holdings: heldThroughout(before, replication.holdingsOf(topic)),
+  }))
 }

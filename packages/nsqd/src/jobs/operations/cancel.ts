@@ -6,9 +6,9 @@ import { targetOf, tokenOf } from '../node-call.ts'
 import { find, replacedRun, runningJob, settle } from './find.ts'
 import { done } from './job-view.ts'
 import { checkNotMoving, messageIdsOf } from './message-ids.ts'
-import { once } from './repeats.ts'
+import { once, withoutToken } from './repeats.ts'
 
-export interface Cancellation {
+interface Cancellation {
   readonly messageId: string | undefined
   readonly cancelled: readonly string[]
   readonly late: readonly string[]
@@ -43,6 +43,10 @@ export function cancel(host: JobHost, topic: Topic, call: CancelCall): Promise<J
       return withStops(cancelled(result, run), stops)
     const answer = notCancelled(await find(host, topic, call), result)
     return answer && withStops(answer, stops)
+  }
+  if (token === undefined && !isDryRun) {
+    const key = JSON.stringify([targetOf(call), channel, call.running])
+    return withoutToken(host, topic, key, () => settle(host, attempt))
   }
   return once(
     host,
@@ -114,7 +118,7 @@ function notCancelled(found: JobAnswer, result: Cancellation | undefined): JobAn
  * @param recorded the token to store if the message is removed from this channel, or from any.
  * @throws {CallError}, or {@link NotDurable}.
  */
-export async function cancelMessages(
+async function cancelMessages(
   host: Pick<JobHost, 'replication'>,
   topic: Topic,
   target: KeptId,

@@ -10,15 +10,16 @@ import { absent, answerOf } from './job-view.ts'
 import { statusOf } from './status.ts'
 
 type Lookup = Omit<FindCall, 'op'>
+export type FindHost = Pick<JobHost, 'broker' | 'slicer' | 'statsSource'>
 
 /** The pauses before a change is tried again. The longer ones wait for a dead letter to be stored. */
 const PAUSES_MS = [0, 2, 10, 50, 200]
 
-export function find(host: JobHost, topic: Topic, call: Lookup): Eventually<JobAnswer> {
+export function find(host: FindHost, topic: Topic, call: Lookup): Eventually<JobAnswer> {
   return runSteps(host.slicer, findInSteps(host, topic, call))
 }
 
-export function* findInSteps(host: JobHost, topic: Topic, call: Lookup): Steps<JobAnswer> {
+export function* findInSteps(host: FindHost, topic: Topic, call: Lookup): Steps<JobAnswer> {
   const channel = call.channel as ChannelName | undefined
   const status = yield* statusOf(host, topic, targetOf(call), channel, call.max_bytes)
   const answer = typeof status === 'object' ? answerOf(status, call) : undefined
@@ -36,7 +37,7 @@ export function* findInSteps(host: JobHost, topic: Topic, call: Lookup): Steps<J
 
 /** Without a channel, only the latest of the channels' times holds for all. */
 function recordsSinceIn(
-  { broker }: JobHost,
+  { broker }: FindHost,
   topic: Topic,
   only: ChannelName | undefined,
 ): number | undefined {
@@ -46,7 +47,7 @@ function recordsSinceIn(
 }
 
 /** The run of an earlier job with the call's publish id, whose replacement holds the id now. */
-export function replacedRun(host: JobHost, topic: Topic, call: Lookup): JobView | undefined {
+export function replacedRun(host: FindHost, topic: Topic, call: Lookup): JobView | undefined {
   if (call.id === undefined) return undefined
   const only = call.channel as ChannelName | undefined
   for (const channel of only === undefined ? topic.channels.keys() : [only]) {
@@ -60,7 +61,7 @@ export function replacedRun(host: JobHost, topic: Topic, call: Lookup): JobView 
 }
 
 /** The job with the call's id, if it is running. */
-export function runningJob(host: JobHost, topic: Topic, call: Lookup): JobView | undefined {
+export function runningJob(host: FindHost, topic: Topic, call: Lookup): JobView | undefined {
   // A lookup that needs further steps is one for a job that has ended.
   const job = findInSteps(host, topic, call).next().value?.job
   return job?.state === 'running' ? job : job?.running

@@ -115,7 +115,7 @@ function stateOf(view: ChannelView): JobState {
 }
 
 /** A channel settles a discarded message as it does a finished one, so `finished` needs proof. */
-export function provenStateOf({ state, completed, record }: ChannelView): ChannelView['state'] {
+function provenStateOf({ state, completed, record }: ChannelView): ChannelView['state'] {
   if (state !== 'finished') return state
   const isProven = record === undefined ? completed === true : record.outcome === 'completed'
   return isProven ? state : 'finished_or_removed'

@@ -9,7 +9,7 @@ import { done } from './job-view.ts'
 import { checkNotMoving, messageIdsOf } from './message-ids.ts'
 import { once } from './repeats.ts'
 
-export interface Promotion {
+interface Promotion {
   readonly messageId: string | undefined
   /** The channels in which the message was deferred. */
   readonly channels: readonly string[]
@@ -48,7 +48,7 @@ function promoted({ messageId, channels }: Promotion): JobAnswer {
  *
  * @throws {CallError}, or {@link NotDurable}.
  */
-export async function promoteMessages(
+async function promoteMessages(
   host: Pick<JobHost, 'replication'>,
   topic: Topic,
   target: KeptId,

@@ -1,4 +1,4 @@
-// Recognizes a repeated cancellation or promotion by its token.
+// Recognizes a repeated cancellation or promotion.
 
 import { type Repeat, repeatOf, type Topic } from '@tsq/broker'
 import type { JobAnswer } from '@tsq/protocol'
@@ -12,6 +12,9 @@ const MAX_REMEMBERED = 1_024
 
 /** The tokens that a log does not store, without `track_ids`, or has not stored yet. These last only as long as the process. */
 const remembered = new WeakMap<Topic, LRUCache<string, Promise<JobAnswer>>>()
+
+/** The changes without a token that were answered with 503, and are still not durable. */
+const overdue = new WeakMap<Topic, Map<string, Promise<JobAnswer>>>()
 
 /**
  * Runs `change`, unless its token has made a change before.
@@ -43,4 +46,27 @@ export function once(
     )
   }
   return confirmed(broker.clock, topic, work)
+}
+
+/**
+ * Runs a change that has no token. If an earlier one with the same key is overdue, this one counts as
+ * its repetition, and gets the reply that the caller has not seen.
+ */
+export async function withoutToken(
+  { broker }: JobHost,
+  topic: Topic,
+  key: string,
+  change: () => Promise<JobAnswer>,
+): Promise<JobAnswer> {
+  const works = overdue.getOrInsertComputed(topic, () => new Map())
+  const earlier = works.get(key)
+  const work = change().then((own) => (own.outcome === 'done' ? own : (earlier ?? own)))
+  try {
+    return await confirmed(broker.clock, topic, work)
+  } catch (error) {
+    const forget = (): void => void (works.get(key) === work && works.delete(key))
+    works.set(key, work)
+    work.then(forget, forget)
+    throw error
+  }
 }
