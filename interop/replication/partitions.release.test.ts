@@ -252,7 +252,9 @@ test('the catalog and partitioned topics', async (t) => {
     for (const { warnings } of results) assert.match(warnings.join(), /only [0-2] of 3 partitions/)
     const unseen = /[1-3] of 3 partitions were not searched/
     assert.match((await admin.listDeadLetters('invoices', 'audit')).warnings.join(), unseen)
-    await assert.rejects(admin.cancel('invoices', '00000000000000ff'), unseen)
+    await assert.rejects(admin.cancel('invoices', '00000000000000ff'), {
+      code: 'MESSAGE_NOT_FOUND',
+    })
     using whole = new Admin({ nsqd: [other.httpAddress], wholeCluster: true })
     assert.deepEqual((await whole.listDeadLetters('invoices', 'audit')).warnings, [])
   })

@@ -1,15 +1,10 @@
 // Commands on a replicated cluster, one of whose nodes is stopped.
 
 import assert from 'node:assert/strict'
-import type { ServerResponse } from 'node:http'
 import { test, type TestContext } from 'node:test'
 
 import { Admin } from '../src/api/index.ts'
 import { producer, unusedAddress, upstream } from './support/upstream.ts'
-
-const notFound = (_: unknown, response: ServerResponse) => {
-  response.writeHead(404).end('{"message":"MESSAGE_NOT_FOUND"}')
-}
 
 async function adminWith(t: TestContext, topic: object = {}) {
   const nsqd = await upstream(t, {
@@ -19,12 +14,11 @@ async function adminWith(t: TestContext, topic: object = {}) {
     },
     '/channel/empty': {},
     '/channel/pause': {},
-    '/info': { features: ['find_message', 'dead', 'results'] },
+    '/info': { features: ['calls', 'dead', 'results'] },
     '/dead/list': { messages: [], left: 0 },
     '/dead/return': { returned: 2, left: 0 },
     '/dead/drop': { dropped: 0, left: 0 },
-    '/message': notFound,
-    '/message/cancel': notFound,
+    '/calls': { replies: [{ outcome: 'absent', scope: 'node' }] },
   })
   const lookupd = await upstream(t, { '/nodes': { producers: [producer(nsqd.address)] } })
   const admin = new Admin({ lookupd: lookupd.address, allowPartial: true })
@@ -47,23 +41,11 @@ test('what the catalog brings to that node later succeeds with a warning', async
   }
 })
 
-test('a message that is not found may be on that node', async (t) => {
-  const admin = await adminWith(t)
+test('a message of a local topic that is not found may be on that node', async (t) => {
+  const admin = await adminWith(t, { replicated: false })
   for (const verb of ['findMessage', 'cancel'] as const) {
-    await assert.rejects(admin[verb]('orders', '0a40000000000001'), {
-      code: 'UNREACHABLE',
-      message: /^cannot tell whether .*b:4151 was not searched: it is stopped/,
-    })
-  }
-})
-
-test('a message that is not found may be in the rest of an unfinished restore', async (t) => {
-  const admin = await adminWith(t, { restoring: true })
-  for (const verb of ['findMessage', 'cancel'] as const) {
-    await assert.rejects(admin[verb]('orders', '0a40000000000001'), {
-      code: 'UNREACHABLE',
-      message: /^cannot tell whether .*the restore of topic orders has not finished/,
-    })
+    const { ok, failed } = await admin[verb]('orders', '0a40000000000001')
+    assert.deepEqual([ok, failed.map(({ node }) => node)], [false, ['b:4151']])
   }
 })
 

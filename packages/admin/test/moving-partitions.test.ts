@@ -7,7 +7,6 @@ import { test } from 'node:test'
 import { Admin } from '../src/api/admin.ts'
 import { AdminError } from '../src/api/error.ts'
 import { TRANSPORT, type Transport } from '../src/api/transport.ts'
-import { SourceError } from '../src/http/upstream-error.ts'
 
 const NODES = ['a:1', 'b:1']
 const ID = '0'.repeat(16)
@@ -49,8 +48,7 @@ function adminOf(leaderAt: (request: number) => string | null): Admin {
         const body = { body_base64: '', body_bytes: 0, truncated: false }
         return { logs: leads ? [{ messages: [{ ...message, ...body }], more: false }] : [] }
       }
-      if (leads) return { id: ID, stored: true, channels: [] }
-      throw new SourceError('MESSAGE_NOT_FOUND', node, 404, undefined, 'MESSAGE_NOT_FOUND')
+      throw new Error(`unexpected request for ${path}`)
     },
     close() {},
   }
@@ -69,10 +67,6 @@ const CALLS: Record<string, (admin: Admin) => Promise<boolean>> = {
     const { messages, complete } = await admin.listMessages('t', 'c')
     if (complete) assert.equal(messages.length, 1)
     return complete
-  },
-  async findMessage(admin) {
-    assert.equal((await admin.findMessage('t', { publishId: 'x' })).id, ID)
-    return true
   },
 }
 

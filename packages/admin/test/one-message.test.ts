@@ -2,15 +2,22 @@ import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
 import { test, type TestContext } from 'node:test'
 
+import type { JobUnknown } from '@tsq/protocol'
+
 import { Admin, callJob } from '../src/api/index.ts'
 import { type Stub, upstream } from './support/upstream.ts'
 
 const ID = '0123456789abcdef'
+const CANCELLED = { outcome: 'done', scope: 'node', channels: ['workers'], late: [] }
 
-/** An nsqd that has the routes for messages, but not `POST /calls`. */
+function unknown(mayHaveChanged: boolean): JobUnknown {
+  const reason = { code: 'INCOMPLETE', detail: 'a partition has no leader' }
+  return { outcome: 'unknown', scope: 'cluster', ...reason, may_have_changed: mayHaveChanged }
+}
+
 async function adminOf(t: TestContext, routes: Readonly<Record<string, Stub>>): Promise<Admin> {
   const { address } = await upstream(t, {
-    '/info': { features: ['dead', 'find_message', 'jobs', 'manage_jobs', 'results'] },
+    '/info': { features: ['calls', 'results'] },
     '/stats': { topics: [{ topic_name: 'mail' }] },
     ...routes,
   })
@@ -22,9 +29,9 @@ async function adminOf(t: TestContext, routes: Readonly<Record<string, Stub>>): 
 test('a cancellation succeeds although a proxy has closed the connection of the last one', async (t) => {
   const used = new WeakSet<Socket>()
   const admin = await adminOf(t, {
-    '/message/cancel': ({ socket }, response) => {
+    '/calls': ({ socket }, response) => {
       if (used.has(socket)) socket.destroy()
-      else response.end(JSON.stringify({ cancelled: ['workers'], late: [] }))
+      else response.end(JSON.stringify({ replies: [CANCELLED] }))
       used.add(socket)
     },
   })
@@ -35,29 +42,43 @@ test('a cancellation succeeds although a proxy has closed the connection of the 
 test('a change that may have been made is reported, and not sent again', async (t) => {
   let requests = 0
   const admin = await adminOf(t, {
-    '/message/cancel': (_request, response) => {
+    '/calls': (_request, response) => {
       requests += 1
-      response.writeHead(503).end(JSON.stringify({ message: 'NOT_SAVED' }))
+      response.end(JSON.stringify({ replies: [unknown(true)] }))
     },
   })
   await assert.rejects(admin.cancel('mail', { publishId: 'a' }), { code: 'INCOMPLETE' })
   assert.equal(requests, 1)
 })
 
-test("the error for an unknown id quotes nsqd's reason, whatever its words are", async (t) => {
-  const json = { message: 'MESSAGE_NOT_FOUND', detail: 'a reason of its own' }
-  const admin = await adminOf(t, { '/message': { status: 404, json } })
-  for (const id of [ID, { publishId: 'a' }]) {
-    await assert.rejects(admin.findMessage('mail', id), {
-      code: 'MESSAGE_NOT_FOUND',
-      message: /was not found: on 127\.0\.0\.1:\d+ a reason of its own$/,
+test('a search that has missed a part says so, unless it may have made its change', async (t) => {
+  const admin = await adminOf(t, { '/calls': { replies: [unknown(false)] } })
+  for (const verb of ['findMessage', 'cancel', 'promote'] as const) {
+    await assert.rejects(admin[verb]('mail', ID), {
+      code: 'UNREACHABLE',
+      message: /^cannot tell whether .*a partition has no leader/,
     })
   }
 })
 
 test('a job call to a node that does not answer such calls says what to do', async (t) => {
-  await assert.rejects(callJob(await adminOf(t, {}), { op: 'find', topic: 'mail', id: ID }), {
+  const admin = await adminOf(t, { '/info': {} })
+  await assert.rejects(callJob(admin, { op: 'find', topic: 'mail', id: ID }), {
     code: 'NOT_SUPPORTED',
     message: /127\.0\.0\.1:\d+ does not answer calls about single messages; it must be tsq's/,
   })
+})
+
+test('a publish id of a local topic is also searched on the peers of the given node', async (t) => {
+  const job = { message_id: ID, state: 'waiting', stored: true }
+  const peer = await upstream(t, {
+    '/calls': { replies: [{ outcome: 'unchanged', scope: 'node', job, jobs: [] }] },
+  })
+  const admin = await adminOf(t, {
+    '/info': { features: ['calls', 'announces_drain'], peers: [peer.address] },
+    '/stats': { topics: [{ topic_name: 'mail', replicated: false }] },
+    '/calls': { replies: [{ outcome: 'absent', scope: 'node' }] },
+  })
+  const { id, nodes } = await admin.findMessage('mail', { publishId: 'a' })
+  assert.deepEqual([id, nodes[0]!.node], [ID, peer.address])
 })

@@ -43,7 +43,7 @@ function adminOf(faults: Faults): Admin {
       }
     }
     if (!running.includes(node)) throw new SourceError('connection refused', node, 0)
-    if (path === '/info') return { features: ['jobs', 'manage_jobs', 'dead', 'results'] }
+    if (path === '/info') return { features: ['jobs', 'calls', 'dead', 'results'] }
     if (path === '/dead/list') return { messages: [], left: 0 }
     if (path === '/stats') {
       const topic = {
@@ -55,9 +55,9 @@ function adminOf(faults: Faults): Admin {
         : { topics: [topic], reconnected_lookupds: reconnected }
     }
     if (path === '/channel/pause') return {}
-    if (node === OTHER)
-      throw new SourceError('not found', node, 404, undefined, 'MESSAGE_NOT_FOUND')
-    return { stored: true, channels: [], cancelled: ['c'], late: [], promoted: ['c'] }
+    const job = { message_id: '0'.repeat(16), state: 'waiting', stored: true }
+    const reply = node === OTHER ? { outcome: 'absent' } : { outcome: 'done', job, channels: ['c'] }
+    return { replies: [{ ...reply, scope: 'node' }] }
   }
   const api: Getter = {
     get: async (node, path, params, read) =>

@@ -36,8 +36,7 @@ class World {
           isReplicated: this.isReplicated,
         }
       },
-      lookUp: async (node, _topic, id) =>
-        this.#jobsOn(node).has(id) ? { cancelled: ['c'], late: [] } : undefined,
+      lookUp: async (node, _topic, id) => (this.#jobsOn(node).has(id) ? 'waiting' : undefined),
     },
     isUsable: () => true,
     producerFor: (node) => this.#producerFor(node),

@@ -31,7 +31,8 @@ export async function connect(
     ...(tls === undefined ? {} : { tls }),
   })
   try {
-    return httpTransport(api, servers ?? (await localCluster(api)))
+    const found = servers ?? (await localCluster(api))
+    return httpTransport(api, found, requestTimeoutMs ?? REQUEST_TIMEOUT_MS)
   } catch (error) {
     api.close()
     throw error
@@ -64,9 +65,10 @@ function embeddedTransport(broker: AdminBroker): Transport {
   }
 }
 
-function httpTransport(api: Api, servers: Servers): Transport {
+function httpTransport(api: Api, servers: Servers, requestTimeoutMs: number): Transport {
   const transport: Transport = {
     lookupds: servers.lookupds,
+    requestTimeoutMs,
     discover: (topic, known) => discover(known ? without(api, known) : api, servers, topic),
     request: (address, request) => api.request(address, request),
     close: () => api.close(),

@@ -41,7 +41,7 @@ const RULES = {
   counts: { repair: 'list its messages then', fails: true },
   /** The result itself says which part it covers. */
   lists: { repair: 'list its messages then' },
-  /** The verdict of the search says whether the node matters. */
+  /** The answer to the job call says whether the node matters. */
   message: { repair: 'look for the message again' },
   /** A replacement adds a message if no running node has its id. */
   replace: { repair: 'it may deliver an earlier message with this id too' },
@@ -63,12 +63,11 @@ export async function namingDeparted<R extends AdminResult>(
   kind: CallKind,
   topic: string | undefined,
   work: () => Promise<R>,
-  isSettled: (result: R) => boolean = () => kind === 'message',
+  isSettled: (result: R) => boolean = () => false,
 ): Promise<R> {
   const result = await work().catch(async (error: unknown) => {
     if (!(error instanceof AdminError) || !NO_SUCH_NAME.has(error.code)) throw error
-    const away = [...(await nodesAway(operation, topic))]
-    if (away.length === 0 && kind === 'message') away.push(...emptyLists(operation))
+    const away = await nodesAway(operation, topic)
     if (away.length === 0) throw error
     const partial = withFailures(error.result ?? NO_RESULT, away, kind)
     // The code tells the caller of a replacement to create the topic, so that adding goes on.

@@ -10,7 +10,7 @@ import { departureAges, emptyLists, incompleteLists } from './departed.ts'
 import { AdminError } from './error.ts'
 import { Operation } from './operation.ts'
 import { describeFailures, type Transport } from './transport.ts'
-import type { AdminOptions, Cancellation } from './types.ts'
+import type { AdminOptions } from './types.ts'
 
 /** The codes with which a node says that it has no message with an id. */
 const UNKNOWN_ID = new Set(['MESSAGE_NOT_FOUND', 'TOPIC_NOT_FOUND', 'INVALID_ARG_PUBLISH_ID'])
@@ -109,8 +109,11 @@ export class TopicNodes {
     }
   }
 
-  /** What a cancellation would do on one node; undefined if that does not know the id. Rejects if it cannot tell. */
-  async lookUp(node: string, topic: string, id: string): Promise<Cancellation | undefined> {
+  /**
+   * What a cancellation would meet on one node; undefined if that does not know the id. Rejects if it cannot tell.
+   * This uses the route, since on `POST /calls` a replicated node answers for all nodes, and waits for a hung one.
+   */
+  async lookUp(node: string, topic: string, id: string): Promise<'waiting' | 'late' | undefined> {
     const transport = await this.#connect()
     const params = { topic, publish_id: id, dry_run: 'true' }
     try {
@@ -119,7 +122,9 @@ export class TopicNodes {
         path: '/message/cancel',
         params,
       })
-      return readAs(CANCELLED, json)
+      const { cancelled, late } = readAs(CANCELLED, json)
+      // A message that no channel has yet is in neither list.
+      return cancelled.length > 0 || late.length === 0 ? 'waiting' : 'late'
     } catch (error) {
       if (error instanceof SourceError && UNKNOWN_ID.has(error.serverCode ?? '')) return undefined
       throw error

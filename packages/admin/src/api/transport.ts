@@ -65,6 +65,8 @@ export interface Transport {
   readonly scope?: 'cluster'
   /** What the answers of that node have lacked so far. */
   readonly gaps?: readonly string[]
+  /** How long a request may take, if the transport knows that. */
+  readonly requestTimeoutMs?: number | undefined
   /** The nsqds that have the topic, or all of them. */
   /** @param known a request that has just failed. Its server counts as failed, and is not waited for again. */
   discover(topic?: string, known?: SourceError): Promise<Discovered>

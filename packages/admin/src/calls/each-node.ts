@@ -8,6 +8,7 @@ import {
   chooseAnswer,
   type CountsCall,
   type EndedJobCall,
+  type FindCall,
   homeOf,
   isDecisive,
   isScheduleCall,
@@ -23,8 +24,8 @@ import {
 
 import { emptyLists, nodesAway, withFailures } from '../api/departed.ts'
 import { AdminError } from '../api/error.ts'
+import { refuseAmbiguous } from '../api/one-job/errors.ts'
 import { type OnNode, Operation } from '../api/operation.ts'
-import { refuseAmbiguous } from '../api/operations/one-message.ts'
 import type { Transport } from '../api/transport.ts'
 import type { NodeFailure } from '../api/types.ts'
 import { readAs } from '../responses/fields.ts'
@@ -64,9 +65,9 @@ export class EachNode {
     if (call.op === 'list') return this.#list(call)
     if (call.op === 'add' || call.op === 'replace')
       return this.#store(call, options.ignoresDeparted === true)
-    if (call.op !== 'find') await this.#refuseAmbiguous(call)
+    if (call.op !== 'find' || options.isForChange === true) await this.#refuseAmbiguous(call)
     if (call.op === 'retry' || call.op === 'rerun') return this.#changeLatest(call)
-    return this.#search(call)
+    return this.#search(call, options.ignoresDeparted)
   }
 
   /** A queue's schedules need one node or a replicated cluster, since two nodes could each get one id. */
@@ -94,7 +95,7 @@ export class EachNode {
 
   /** Nodes with the same `--node-id` give one message id to different jobs. */
   async #refuseAmbiguous(
-    call: CancelCall | PromoteCall | EndedJobCall | ChildrenCall,
+    call: FindCall | CancelCall | PromoteCall | EndedJobCall | ChildrenCall,
   ): Promise<void> {
     const { topic, channel } = call
     const named = call.message_id ?? call.id ?? ''
@@ -109,14 +110,14 @@ export class EachNode {
     this.#lacking.length = 0
   }
 
-  async #search(call: JobCall): Promise<OnNode<JobAnswer>> {
+  async #search(call: JobCall, ignoresDeparted = false): Promise<OnNode<JobAnswer>> {
     const answers = await this.#askAll(() => call)
     const best = answers.length > 0 ? chooseAnswer(answers) : undefined
     const named = ('message_id' in call && call.message_id) || ('id' in call && call.id)
     // Only one node can have a message id.
     const isByMessageId = best?.job !== undefined && best.job.message_id === named
     if (best !== undefined && (isDecisive(best) || isByMessageId)) return best
-    await this.#requireAll(answers, 'message')
+    await this.#requireAll(answers, 'message', ignoresDeparted)
     return best!
   }
 
@@ -225,7 +226,7 @@ export class EachNode {
     const answers = await askEach(asked)
     const ofMember = answers.find(({ node }) => node === member)
     // A member that answers for its cluster has accounted for the nodes that have failed.
-    if (ofMember?.scope !== 'cluster') this.#failed.push(...operation.failed)
+    if (ofMember?.scope !== 'cluster') this.#failed.push(...operation.result([]).failed)
     if (ofMember?.scope === 'node')
       answers.push(...(await askEach(nodes.filter((node) => !asked.includes(node)))))
     const isAlone = fleet?.asked.length === 1 || ofMember?.scope === 'cluster'

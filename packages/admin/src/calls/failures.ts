@@ -26,7 +26,15 @@ export function failureIn(node: string, reply: JobUnknown | JobRefusal): NodeFai
   const { code, detail } = reply
   const message = detail ? `${code} ${detail}` : code
   const isDenied = reply.outcome === 'refused' && reply.status === 403
-  return { node, kind: 'nsqd', code, message, ...(isDenied && { isDenied }) }
+  // As from a route, a node's `INCOMPLETE` says that nothing was changed.
+  const isInDoubt = reply.outcome === 'unknown' && code === 'INCOMPLETE' && reply.may_have_changed
+  return {
+    node,
+    kind: 'nsqd',
+    code: isInDoubt ? 'NOT_REPLICATED' : code,
+    message,
+    ...(isDenied && { isDenied }),
+  }
 }
 
 /** For a request that has failed as a whole. Rethrows any other error. */

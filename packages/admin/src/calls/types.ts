@@ -8,6 +8,8 @@ export interface Answer extends JobAnswer {
 }
 
 export interface AskOptions {
-  /** For `replace`: go ahead although a node that has left discovery may have the id. */
+  /** For `replace`, and the search before one: go ahead although a node that has left discovery may have the id. */
   readonly ignoresDeparted?: boolean
+  /** For a `find` whose job the caller then changes: refuse a message id that several nodes have. */
+  readonly isForChange?: boolean
 }

@@ -30,7 +30,7 @@ const KEEP_ALIVE_MS = 90_000
 
 const METHODS = { Get: 'GET', Post: 'POST', Put: 'PUT' } as const
 /** Responses that contain users' JSON. The lossless parser is too slow for the others, such as `/stats`. */
-const WITH_USER_JSON = new Set(['/peek', '/dead/list', '/message', '/channel/messages'])
+const WITH_USER_JSON = new Set(['/peek', '/dead/list', '/channel/messages'])
 /** A proxy that responds with one of these objects to the request itself. Any other status stands for an outage. */
 const REFUSALS: ReadonlySet<number> = new Set([400, 401, 403, 407, 413, 414, 431])
 /** The routes that callers ask first, and the port that has each. If one is missing, the address is a wrong one. */

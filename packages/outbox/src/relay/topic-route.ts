@@ -5,8 +5,7 @@
 // id are held too, and so are the later jobs with a held job's key. A cancellation is held until
 // the node returns or is forgotten, however long that takes.
 
-import type { Cancellation, TopicNodes } from '@tsq/admin/api'
-import { judge, type Reply, type SearchResult, wasWaiting } from '@tsq/admin/search'
+import type { TopicNodes } from '@tsq/admin/api'
 import { ArgumentError, IdTakenError, type ProducerPool, ServerError } from '@tsq/client'
 
 import type { Row } from '../sql/table.ts'
@@ -40,6 +39,15 @@ interface Progress {
   readonly sinceMs: number
   /** The nodes that a cancellation is done with. A job that they get later is not its job. */
   readonly cleared: Set<string>
+}
+
+interface Located {
+  /** The nodes that know the id. */
+  readonly holders: readonly string[]
+  /** Whether the job waits on the first of them. It then is on no other node, so there are no gaps. */
+  readonly isWaiting: boolean
+  /** The nodes that could not be asked. */
+  readonly gaps: readonly string[]
 }
 
 export class TopicRoute {
@@ -125,23 +133,23 @@ export class TopicRoute {
   }
 
   async #cancel(row: Row, send: Send, progress: Progress): Promise<boolean> {
-    const { replies, gaps } = await this.#locate(row, progress)
+    const { holders, isWaiting, gaps } = await this.#locate(row, progress)
     const failed: string[] = []
     // Where the job has ended, the cancellation still frees its id.
-    for (const { node } of replies) {
+    for (const node of holders) {
       if (await this.#sendTo(node, send)) progress.cleared.add(node)
       else failed.push(node)
     }
-    const hasMetJob = failed.length > 0 || replies.some(({ body }) => wasWaiting(body))
+    const hasMetJob = failed.length > 0 || isWaiting
     // The pool may have a node that was not surveyed.
     if (!hasMetJob && this.#progress.get(row.id) !== progress) await send()
     return !this.#waitsFor([...gaps, ...failed], row, progress)
   }
 
   async #replace(row: Row, send: Send, progress: Progress): Promise<boolean> {
-    const { replies, gaps } = await this.#locate(row, progress)
+    const { holders, gaps } = await this.#locate(row, progress)
     if (this.#waitsFor(gaps, row, progress)) return false
-    const node = replies[0]?.node
+    const node = holders[0]
     if (node !== undefined) {
       if (await this.#sendTo(node, send)) return true
       if (this.#waitsFor([node], row, progress)) return false
@@ -150,15 +158,16 @@ export class TopicRoute {
     return true
   }
 
-  /** Finds the nodes that know the row's id. Each gap is the address of a node that could not be asked. */
-  #locate(row: Row, { cleared }: Progress): Promise<SearchResult<Cancellation>> {
+  #locate(row: Row, { cleared }: Progress): Promise<Located> {
     return this.#context.inTurn(async () => {
-      const replies: Reply<Cancellation>[] = []
+      const waiting: string[] = []
+      const others: string[] = []
       const gaps = [...this.#stoppedAt.keys()].filter((node) => !cleared.has(node))
       const ask = async (node: string): Promise<void> => {
         try {
-          const body = await this.#context.nodes.lookUp(node, this.#topic, row.id)
-          if (body !== undefined) replies.push({ node, body })
+          const state = await this.#context.nodes.lookUp(node, this.#topic, row.id)
+          if (state === 'waiting') waiting.push(node)
+          else if (state === 'late') others.push(node)
           else if (cancels(row)) cleared.add(node)
         } catch (error) {
           gaps.push(node)
@@ -166,7 +175,8 @@ export class TopicRoute {
         }
       }
       await Promise.all([...this.#running.keys()].filter((node) => !cleared.has(node)).map(ask))
-      return judge({ replies, gaps: () => Promise.resolve(gaps) }, wasWaiting)
+      const isWaiting = waiting.length > 0
+      return { holders: [...waiting, ...others], isWaiting, gaps: isWaiting ? [] : gaps }
     })
   }
 

@@ -46,10 +46,9 @@ test('findMessage follows a message through every state, in each channel', async
     channels.map(({ channel }) => channel),
     ['mail'],
   )
-  await assert.rejects(
-    admin.findMessage('orders', id, { channel: 'mial' }),
-    /channel does not exist/,
-  )
+  await assert.rejects(admin.findMessage('orders', id, { channel: 'mial' }), {
+    code: 'CHANNEL_NOT_FOUND',
+  })
   fixture.consumer({ channel: 'mail' }).run(() => {})
   await reaches('finished_or_removed', undefined, 1)
   await reaches('dead', 2)

@@ -1,3 +1,5 @@
+import { CALLS_PATH, type JobReply } from '@tsq/protocol'
+
 import { SourceError } from '../../http/upstream-error.ts'
 import { readAs } from '../../responses/fields.ts'
 import { SCOPE } from '../../responses/scope.ts'
@@ -29,11 +31,13 @@ export class ClusterTransport implements Transport {
   readonly lookupds = []
   readonly scope = 'cluster'
   readonly gaps: string[] = []
+  readonly requestTimeoutMs: number | undefined
   readonly #transport: Transport
   readonly #entry: Entry
   #mayHaveChanged = false
 
   constructor(transport: Transport, entry: Entry) {
+    this.requestTimeoutMs = transport.requestTimeoutMs
     this.#transport = transport
     this.#entry = entry
   }
@@ -46,6 +50,7 @@ export class ClusterTransport implements Transport {
   /** @throws {Declined}, {SourceError}, or {AdminError} `TOPIC_NOT_FOUND` */
   async request(_node: string, request: AdminRequest): Promise<Json> {
     if (request.path === '/info') return this.#entry.info
+    if (request.path === CALLS_PATH) return this.#call(request)
     // This concerns discovery, which any node reaches, and takes no `cluster`.
     if (request.path.endsWith('/unregister'))
       return this.#transport.request(this.#entry.address, request)
@@ -68,6 +73,20 @@ export class ClusterTransport implements Transport {
     this.#mayHaveChanged ||= !isRead
     this.gaps.push(...missing)
     return json
+  }
+
+  /** A job call covers the cluster without a parameter, and its token makes it safe to repeat. */
+  async #call(request: AdminRequest): Promise<Json> {
+    const json = await this.#transport
+      .request(this.#entry.address, request)
+      .catch((error: unknown) => {
+        throw error instanceof SourceError && this.#isDeclined(error, true) ? new Declined() : error
+      })
+    const reply = (json['replies'] as readonly (JobReply | null)[] | undefined)?.[0]
+    if (reply?.outcome !== 'unknown') return json
+    this.#entry.onFailure()
+    if (reply.may_have_changed) return json
+    throw new Declined()
   }
 
   #isDeclined({ status, serverCode = '', isUnsent }: SourceError, isRepeatable: boolean): boolean {

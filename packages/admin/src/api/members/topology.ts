@@ -1,4 +1,4 @@
-// Finds the members of a search. Either one node answers for its cluster, and checks itself that
+// Finds the nodes that have a topic's messages. Either one node answers for its cluster, and checks itself that
 // every log was searched, or each node is asked, and their statistics must show that.
 
 import { hostPort } from '@tsq/daemon'
@@ -10,8 +10,9 @@ import { AdminError } from '../error.ts'
 import { missedNodes } from '../missed-nodes.ts'
 import type { OnNode, Operation } from '../operation.ts'
 import { statsParams } from '../transport.ts'
-import { type Coverage, HttpMembers } from './http-members.ts'
 import { watchPartitions } from './leaders.ts'
+
+type Coverage = () => Promise<readonly string[]>
 
 export interface Described {
   /** The node's TCP address. */
@@ -26,13 +27,14 @@ export interface Described {
 
 export interface Topology {
   readonly nodes: readonly OnNode<Described>[]
-  readonly members: HttpMembers
+  /** Says which parts of the topic none of these nodes has served. Call it after their answers. */
+  readonly coverage: Coverage
   /** Whether any node passes a replacement on to the one that has its id. */
   readonly isRouted: boolean
 }
 
 /** The coverage of a node that answers for its cluster. */
-export const CHECKED_BY_NSQD: Coverage = () => Promise.resolve([])
+const CHECKED_BY_NSQD: Coverage = () => Promise.resolve([])
 
 /** Says which partitions none of these nodes leads. */
 export function partitionGaps(
@@ -45,34 +47,12 @@ export function partitionGaps(
     : watchPartitions(operation, nodes, topic)()
 }
 
-/** For a search by message id, which asks no other nodes than the discovered ones. */
-export function membersAmong(
-  operation: Operation,
-  nodes: readonly string[],
-  topic: string,
-): HttpMembers {
-  return new HttpMembers(operation, nodes, async () => [
-    ...(await partitionGaps(operation, nodes, topic)),
-    ...operation.missed.map(({ node, message }) => `${node} was not searched: ${message}`),
-  ])
-}
-
-/** The members of {@link topologyOf}. A node that answers for all need not be described. */
-export async function membersOf(operation: Operation, topic: string): Promise<HttpMembers> {
-  if (operation.transport.scope === undefined) return (await topologyOf(operation, topic)).members
-  return new HttpMembers(operation, await operation.topicNodes(topic), CHECKED_BY_NSQD)
-}
-
-/** For a search by publish id, or a list. A replicated node names its peers, which are searched too. */
+/** For a replacement or a list. A replicated node names its peers, which are searched too. */
 export async function topologyOf(operation: Operation, topic: string): Promise<Topology> {
   const discovered = await operation.topicNodes(topic)
   const nodes = await describe(operation, discovered)
   if (operation.transport.scope === 'cluster')
-    return {
-      nodes,
-      members: new HttpMembers(operation, discovered, CHECKED_BY_NSQD),
-      isRouted: true,
-    }
+    return { nodes, coverage: CHECKED_BY_NSQD, isRouted: true }
   const known = new Set([...discovered, ...nodes.map(({ http }) => http)])
   const others = new Set(nodes.flatMap(({ peers = [] }) => peers).filter((one) => !known.has(one)))
   nodes.push(...(await describe(operation, [...others])))
@@ -104,10 +84,8 @@ export async function topologyOf(operation: Operation, topic: string): Promise<T
   const check = isPartitioned ? watchPartitions(operation, addresses, topic) : streamGaps
   // Check both before and after the search, since a log may move in between.
   const before = await check()
-  const members = new HttpMembers(operation, addresses, async () =>
-    before.length > 0 ? before : check(),
-  )
-  return { nodes, members, isRouted: isPartitioned }
+  const coverage: Coverage = async () => (before.length > 0 ? before : check())
+  return { nodes, coverage, isRouted: isPartitioned }
 }
 
 function describe(

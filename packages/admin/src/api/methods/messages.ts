@@ -1,3 +1,5 @@
+import { randomUUID } from 'node:crypto'
+
 import { type Arguments, plain } from '../arguments.ts'
 import type {
   ListMessagesOptions,
@@ -12,8 +14,7 @@ import type {
 } from '../job-types.ts'
 import { countMessages } from '../operations/count-messages.ts'
 import { listMessages } from '../operations/list-messages.ts'
-import { cancel, findMessage, promote } from '../operations/one-message.ts'
-import { rerun } from '../operations/records.ts'
+import { cancel, findMessage, promote, rerun } from '../operations/one-message.ts'
 import { replace } from '../operations/replace.ts'
 import type {
   AdminResult,
@@ -49,8 +50,7 @@ export abstract class MessageMethods extends SettingsMethods {
     id: string | PublishId,
     options: { readonly channel?: string | undefined; readonly maxBytes?: number | undefined } = {},
   ): Promise<TotalResult<MessageStatus>> {
-    return this[RUNNER].runOnAll(
-      'message',
+    return this[RUNNER].run(
       { topic, ...idArgument(id), options },
       ['channel', 'maxBytes'],
       (op) => findMessage(op, topic, id, options),
@@ -96,11 +96,11 @@ export abstract class MessageMethods extends SettingsMethods {
     id: string | PublishId,
     options: OnOneNode & { readonly channel?: string | undefined } = {},
   ): Promise<TotalResult<Promotion>> {
-    return this[RUNNER].runOnAll(
-      'message',
+    const token = randomUUID()
+    return this[RUNNER].run(
       { topic, ...idArgument(id), options },
       ['channel', 'node'],
-      (op) => promote(op, topic, id, options),
+      (op) => promote(op, topic, id, { ...options, token }),
       this[RUNNER].forId(topic, id),
     )
   }
@@ -117,8 +117,7 @@ export abstract class MessageMethods extends SettingsMethods {
     id: string,
     options: OnOneNode = {},
   ): Promise<TotalResult<Rerun>> {
-    return this[RUNNER].runOnAll(
-      'message',
+    return this[RUNNER].run(
       { topic, channel, id, options },
       ['node'],
       (op) => rerun(op, topic, channel, id, options),
@@ -132,11 +131,11 @@ export abstract class MessageMethods extends SettingsMethods {
     id: string | PublishId,
     options: DryRunOptions & OnOneNode = {},
   ): Promise<TotalResult<Cancellation>> {
-    return this[RUNNER].runOnAll(
-      'message',
+    const token = randomUUID()
+    return this[RUNNER].run(
       { topic, ...idArgument(id), options },
       ['dryRun', 'node'],
-      (op) => cancel(op, topic, id, options),
+      (op) => cancel(op, topic, id, { ...options, token }),
       this[RUNNER].forId(topic, id),
     )
   }

@@ -11,10 +11,12 @@ import type {
 
 import { MESSAGE_ID } from '../../responses/messages.ts'
 import { AdminError } from '../error.ts'
-import { UNKNOWN_PUBLISH_ID } from '../operations/one-message.ts'
 import { isoOf } from './status.ts'
 
 export type CallById = FindCall | CancelCall | PromoteCall | EndedJobCall | ChildrenCall
+
+const UNKNOWN_PUBLISH_ID =
+  'it was cancelled or never published, or dedupe_for has passed (with track_ids, an id is kept while its message is pending)'
 
 /** Rewords the errors that concern the call's id. A topic that keeps no publish ids has no such job. */
 export function explained(error: AdminError, call: CallById): AdminError {
@@ -59,6 +61,17 @@ function absenceOf(call: CallById, { filtered, records_since: sinceMs }: JobAnsw
   return mayBeMessageId(call)
     ? `${unknown}: the id is of another topic, or nsqd has forgotten it`
     : `${unknown}: ${UNKNOWN_PUBLISH_ID}`
+}
+
+/**
+ * Throws if several nodes know a message id. Nodes with the same `--node-id`, which is the default
+ * on one host, give the same ids to different messages.
+ */
+export function refuseAmbiguous(id: string, found: readonly { readonly node: string }[]): void {
+  if (found.length < 2) return
+  const nodes = found.map(({ node }) => node).join(', ')
+  const advice = 'address one nsqd directly, and give each its own --node-id'
+  throw new AdminError('AMBIGUOUS_ID', `id ${id} matches a message on each of ${nodes}: ${advice}`)
 }
 
 export function mayBeMessageId(call: CallById): boolean {

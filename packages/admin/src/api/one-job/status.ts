@@ -34,11 +34,24 @@ const STATES: Readonly<Record<JobState, MessageInChannel['state']>> = {
  * @param answer the answer to a `find` that has found its job.
  * @param channel the channel that the call has named.
  */
-export function jobStatusOf({ job, jobs = [] }: JobAnswer, channel?: string): JobStatus {
+export function jobStatusOf(answer: JobAnswer, channel?: string): JobStatus {
+  return statusWith(withReports, answer, channel)
+}
+
+/** Like {@link jobStatusOf}, without what only jobs have. */
+export function messageStatusOf(answer: JobAnswer, channel?: string): MessageStatus {
+  return statusWith(inChannel, answer, channel)
+}
+
+function statusWith<C extends MessageInChannel>(
+  show: (job: JobView, channel: string) => C,
+  { job, jobs = [] }: JobAnswer,
+  channel: string | undefined,
+): Omit<JobStatus, 'channels'> & { readonly channels: readonly C[] } {
   const { message_id: id, stored = false, published, attempts, state } = job!
   const waitsInTopic = state === 'waiting' && attempts === undefined
-  const own = channel === undefined || waitsInTopic ? [] : [inChannel(job!, channel)]
-  const each = jobs.flatMap((one) => (one.channel === undefined ? [] : inChannel(one, one.channel)))
+  const own = channel === undefined || waitsInTopic ? [] : [show(job!, channel)]
+  const each = jobs.flatMap((one) => (one.channel === undefined ? [] : show(one, one.channel)))
   const content = [job!, ...jobs].find(({ body_bytes: bytes }) => bytes !== undefined)
   return {
     id,
@@ -60,8 +73,8 @@ function contentOf(job: JobView): Pick<MessageStatus, 'body' | 'bodyBytes' | 'he
   }
 }
 
-function inChannel(job: JobView, channel: string): JobInChannel {
-  const { state, outcome, interruptions, started, running } = job
+function inChannel(job: JobView, channel: string): MessageInChannel {
+  const { state, outcome, interruptions, started } = job
   const record = recordOf(job)
   return {
     channel,
@@ -76,11 +89,18 @@ function inChannel(job: JobView, channel: string): JobInChannel {
     client: job.worker,
     why: job.why,
     error: job.error,
+  }
+}
+
+function withReports(job: JobView, channel: string): JobInChannel {
+  const { running } = job
+  return {
+    ...inChannel(job, channel),
     stopping: job.stopping,
     progressJson: job.progress_json,
     resultJson: job.result_json,
     resultError: job.result_error,
-    ...(running && { running: { id: running.message_id, ...inChannel(running, channel) } }),
+    ...(running && { running: { id: running.message_id, ...withReports(running, channel) } }),
   }
 }
 

@@ -1,19 +1,18 @@
 // Counts a channel's messages by state.
 
-import { readAs } from '../../responses/fields.ts'
+import { readAs, type TypeOf } from '../../responses/fields.ts'
+import { totalRecords } from '../../responses/merging.ts'
 import { COUNTS } from '../../responses/messages.ts'
-import { type Answers, count } from '../../search/index.ts'
-import type { Counts } from '../../search/members.ts'
 import { AdminError } from '../error.ts'
 import type { MessageCounts } from '../job-types.ts'
-import { HttpMembers } from '../members/http-members.ts'
 import { LeaderWatch, outsideGaps } from '../members/leaders.ts'
-import { CHECKED_BY_NSQD } from '../members/topology.ts'
-import { incomplete, type OnNode, type Operation } from '../operation.ts'
+import { incomplete, type OnNode, type Operation, sum } from '../operation.ts'
 import type { AdminResult } from '../types.ts'
 import { listDeadLetters } from './dead-letters.ts'
 import { recordCounts, recordsOn } from './records.ts'
 import { stats } from './stats.ts'
+
+type Counts = TypeOf<typeof COUNTS>
 
 /** @throws {AdminError} `UNREACHABLE` if the counts may miss a partition or have it twice. */
 export async function countMessages(
@@ -22,27 +21,28 @@ export async function countMessages(
   channel: string,
 ): Promise<AdminResult & MessageCounts> {
   const ask = operation.transport.scope === undefined ? askEachNode : askOneNode
-  const { kind, gaps, total } = await count(await ask(operation, topic, channel))
-  if (kind === 'unknown') {
-    const message = `cannot count the messages of ${topic}/${channel}: ${gaps.join('; ')}`
-    throw new AdminError('UNREACHABLE', message, operation.result([]))
+  const all = await ask(operation, topic, channel)
+  const parents = all.reduce((count, one) => count + (one.waiting_for_children ?? 0), 0)
+  return {
+    ...operation.result(all.flatMap((one) => one.nodes ?? one.node).map((node) => ({ node }))),
+    waiting: sum(all, 'waiting'),
+    deferred: sum(all, 'deferred'),
+    ...(parents > 0 && { waitingForChildren: parents }),
+    inFlight: sum(all, 'in_flight'),
+    dead: sum(all, 'dead'),
+    ...recordCounts(totalRecords(all)),
   }
-  const { waiting, deferred, in_flight: inFlight, dead, records, nodes = [] } = total
-  const result = operation.result(nodes.map((node) => ({ node })))
-  const parents = total.waiting_for_children && { waitingForChildren: total.waiting_for_children }
-  return { ...result, waiting, deferred, ...parents, inFlight, dead, ...recordCounts(records) }
 }
 
 async function askOneNode(
   operation: Operation,
   topic: string,
   channel: string,
-): Promise<Answers<Counts>> {
-  const members = new HttpMembers(operation, await operation.topicNodes(topic), CHECKED_BY_NSQD)
-  const answers = await members.ask('GET /channel/counts', { topic, channel })
-  operation.expectTarget(answers.replies, topic, channel)
-  if (answers.replies.length === 0) throw incomplete(operation.result([]))
-  return answers
+): Promise<OnNode<Counts>[]> {
+  const counts = await countsOn(operation, await operation.topicNodes(topic), topic, channel)
+  operation.expectTarget(counts, topic, channel)
+  if (counts.length === 0) throw incomplete(operation.result([]))
+  return counts
 }
 
 /**
@@ -53,7 +53,12 @@ async function askEachNode(
   operation: Operation,
   topic: string,
   channel: string,
-): Promise<Answers<Counts>> {
+): Promise<OnNode<Counts>[]> {
+  const refuse = (gaps: readonly string[]): void => {
+    if (gaps.length === 0) return
+    const message = `cannot count the messages of ${topic}/${channel}: ${gaps.join('; ')}`
+    throw new AdminError('UNREACHABLE', message, operation.result([]))
+  }
   const watch = new LeaderWatch()
   const read = async () => {
     const { nodes } = await stats(operation, topic, channel)
@@ -69,7 +74,7 @@ async function askEachNode(
         topic,
       )),
     )
-  if (gaps.length > 0) return { replies: [], gaps: () => Promise.resolve(gaps) }
+  refuse(gaps)
   if (!isPartitioned) operation.requireAllNodes()
   const dead = await listDeadLetters(operation, topic, channel, { limit: 1, maxBytes: 1 })
   const addresses = dead.nodes.map(({ node }) => node)
@@ -83,9 +88,12 @@ async function askEachNode(
   )
   // The list has made a discovery of its own, which may have missed a further node.
   if (!isPartitioned) operation.requireAllNodes()
-  const replies = nodes.map(({ node, topics: [own] }) => {
+  // Dead letters and records move with their partition, so its leader must still be the same.
+  if (isPartitioned) refuse((await read()).gaps)
+  return nodes.map(({ node, topics: [own] }) => {
     const { depth = 0, deferred = 0, inFlight = 0, paused = false } = own?.channels[0] ?? {}
-    const body = {
+    return {
+      node,
       // The topic itself has messages while it is paused.
       waiting: (own?.depth ?? 0) + depth,
       deferred,
@@ -95,10 +103,7 @@ async function askEachNode(
       paused: paused || own?.paused === true,
       records: records.find((one) => one.node === node)?.records,
     }
-    return { node, body }
   })
-  // Dead letters and records move with their partition, so its leader must still be the same.
-  return { replies, gaps: async () => (isPartitioned ? (await read()).gaps : []) }
 }
 
 /** The statistics do not tell a parent from another deferred message. */
@@ -110,5 +115,16 @@ async function parentsOn(
 ): Promise<OnNode<Counts>[]> {
   const features = await operation.features(nodes)
   const able = nodes.filter((node) => features.get(node)?.includes('children'))
-  return operation.read(able, '/channel/counts', { topic, channel }, (json) => readAs(COUNTS, json))
+  return countsOn(operation, able, topic, channel)
+}
+
+function countsOn(
+  operation: Operation,
+  nodes: readonly string[],
+  topic: string,
+  channel: string,
+): Promise<OnNode<Counts>[]> {
+  return operation.read(nodes, '/channel/counts', { topic, channel }, (json) =>
+    readAs(COUNTS, json),
+  )
 }

@@ -20,8 +20,8 @@ import { SourceError } from '../../http/upstream-error.ts'
 import { nodeNamed } from '../addresses.ts'
 import { AdminError } from '../error.ts'
 import { partitionGaps } from '../members/topology.ts'
+import { refuseAmbiguous } from '../one-job/errors.ts'
 import { type OnNode, type Operation, sum } from '../operation.ts'
-import { refuseAmbiguous } from './one-message.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
 import type {
   AdminResult,

@@ -75,13 +75,14 @@ export async function listMessages(
   operation.warnings.push(...whereWarnings(where))
   const cursor = new Cursor(options.after)
   const deadline = performance.now() + timeLimitMs
-  const { nodes: described, members } = await topologyOf(operation, topic)
+  const { nodes: described, coverage } = await topologyOf(operation, topic)
+  const addresses = described.map(({ node }) => node)
   const scopeOf = (node: string): string =>
     described.find((one) => one.node === node)?.peers === undefined ? encodeURIComponent(node) : ''
   const isFinished = state === 'finished'
   let nodes = isFinished
-    ? await operation.supporting(members.addresses, 'keep_finished', 'finished records')
-    : await operation.supporting(members.addresses, 'manage_jobs', 'listing messages')
+    ? await operation.supporting(addresses, 'keep_finished', 'finished records')
+    : await operation.supporting(addresses, 'manage_jobs', 'listing messages')
   let keepsRecords = false
   const messages: ListedMessage[] = []
   let bytes = 0
@@ -132,7 +133,7 @@ export async function listMessages(
   const timeout =
     hasMore && !isFull() && 'the search has reached its time limit; the next page continues it'
   const gaps = [unrecorded, timeout].filter((text) => typeof text === 'string')
-  gaps.push(...(await members.coverage()), ...(operation.transport.gaps ?? []))
+  gaps.push(...(await coverage()), ...(operation.transport.gaps ?? []))
   operation.warnings.push(...gaps)
   const away = await nodesAway(operation, topic)
   return {

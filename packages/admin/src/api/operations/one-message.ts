@@ -1,259 +1,159 @@
-// Finds, cancels and promotes a message, by its message id or by the id that its publisher gave it.
+// Finds, cancels, promotes and reruns a message with job calls, and gives their answers the form of
+// `Admin`'s results.
 
-import { MESSAGE_ID, type MessageInChannelBody } from '../../responses/messages.ts'
-import * as search from '../../search/index.ts'
-import type { Status } from '../../search/members.ts'
+import type { FindCall } from '@tsq/protocol'
+
+import { readAs } from '../../responses/fields.ts'
+import { MESSAGE_ID } from '../../responses/messages.ts'
+import { RERUN } from '../../responses/records.ts'
 import { invalid } from '../arguments.ts'
-import { withFailures } from '../departed.ts'
 import { AdminError } from '../error.ts'
-import type { OnOneNode, Promotion, PublishId } from '../job-types.ts'
-import type { HttpMembers } from '../members/http-members.ts'
-import { membersAmong, membersOf } from '../members/topology.ts'
-import type { Operation } from '../operation.ts'
-import { given, type Params } from '../transport.ts'
+import type { OnOneNode, Promotion, PublishId, Rerun } from '../job-types.ts'
+import { type AnswerOfNode, askAboutJob, type CallOptions, jobResult } from '../one-job/call.ts'
+import { type CallById, explained, idOf, notFound } from '../one-job/errors.ts'
+import { messageStatusOf } from '../one-job/status.ts'
+import { incomplete, type Operation } from '../operation.ts'
+import { describeFailures, given } from '../transport.ts'
 import type {
   AdminResult,
   Cancellation,
   DryRunOptions,
-  MessageInChannel,
   MessageStatus,
   TotalResult,
 } from '../types.ts'
 
 type Id = string | PublishId
 
-export const UNKNOWN_PUBLISH_ID =
-  'it was cancelled or never published, or dedupe_for has passed (with track_ids, an id is kept while its message is pending)'
-
 interface InChannel {
   readonly channel?: string | undefined
 }
 
-export async function findMessage(
+/** An operation may begin again at another node, so the token of its change comes from outside it. */
+interface Change extends OnOneNode {
+  readonly token: string
+}
+
+export function findMessage(
   operation: Operation,
   topic: string,
   id: Id,
   { channel, maxBytes }: InChannel & { readonly maxBytes?: number | undefined },
 ): Promise<TotalResult<MessageStatus>> {
-  const feature = maxBytes === undefined ? 'find_message' : 'jobs'
-  const members =
-    typeof id === 'string'
-      ? await membersForId(operation, topic, id, feature, 'finding a message')
-      : await membersOf(operation, topic)
-  const verdict = await search.find(
-    members,
-    given({ ...paramsOf(topic, id), channel, max_bytes: maxBytes }),
+  const content = maxBytes === undefined ? {} : { max_bytes: maxBytes, headers: true }
+  const call = { op: 'find', topic, channel, ...idIn(id), ...content } as const
+  return ask(operation, call).then(
+    (answer) => jobResult(answer, messageStatusOf(answer, channel)),
+    orPartial<MessageStatus>({ stored: false, channels: [] }),
   )
-  const { replies, total } = verdict
-  if (replies.length > 1 && typeof id === 'string')
-    operation.warnings.push(`${replies.length} nodes know a message ${id}`)
-  else if (replies.length > 1 && search.isPending(total))
-    operation.warnings.push(`${replies.length} nodes have a message ${nameOf(id)}`)
-  const causes = `${channel === undefined ? '' : 'the channel does not exist, '}the id is of another topic, or nsqd has forgotten it`
-  requireFound(operation, id, verdict, unknownMessage(operation, id, causes))
-  return { ...resultOf(operation, verdict, statusOf), ...statusOf(total) }
 }
 
-export async function cancel(
+export function cancel(
   operation: Operation,
   topic: string,
   id: Id,
-  { dryRun = false, node }: DryRunOptions & OnOneNode,
+  { dryRun, node, token }: DryRunOptions & Change,
 ): Promise<TotalResult<Cancellation>> {
-  const members =
-    typeof id === 'string'
-      ? await membersToCancel(operation, topic, id, { node })
-      : await membersOf(operation, topic)
-  const params = paramsOf(topic, id)
-  const verdict = await search.cancel(members, dryRun ? { ...params, dry_run: 'true' } : params)
-  requireFound(operation, id, verdict)
-  const result = resultOf(operation, verdict, ({ cancelled, late }) => ({ cancelled, late }))
-  const absent = typeof id === 'string' ? operation.result([]).absent : []
-  return { ...result, absent, ...verdict.total }
-}
-
-/**
- * The nodes to which a cancellation by message id goes. A dry run finds the one node that has the
- * message.
- */
-async function membersToCancel(
-  operation: Operation,
-  topic: string,
-  id: string,
-  { node: preferred }: OnOneNode,
-): Promise<HttpMembers> {
-  const having = await operation.topicNodes(topic)
-  const able = await operation.supporting(having, 'dead', 'cancelling messages', operation.absent)
-  const members = membersAmong(operation, able, topic)
-  const { replies } = await members.ask('POST /message/cancel', { topic, id, dry_run: 'true' })
-  return members.only(onlyOne(id, replies, preferred).toSorted())
+  const call = { op: 'cancel', topic, ...idIn(id), dry_run: dryRun, token } as const
+  return ask(operation, call, { preferred: node }).then(
+    (answer) => {
+      const { channels: cancelled, late = [] } = answer
+      // A dead letter or a record outlasts its message.
+      if (cancelled === undefined) throw notFound(call, answer)
+      return jobResult(answer, { cancelled, late })
+    },
+    orPartial<Cancellation>({ cancelled: [], late: [] }),
+  )
 }
 
 export async function promote(
   operation: Operation,
   topic: string,
   id: Id,
-  { channel, node: preferred }: InChannel & OnOneNode,
+  { channel, node, token }: InChannel & Change,
 ): Promise<TotalResult<Promotion>> {
-  const params = given({ ...paramsOf(topic, id), channel })
-  const need = ['manage_jobs', 'promoting a message'] as const
-  let members: HttpMembers
-  if (typeof id === 'string') {
-    const all = await membersForId(operation, topic, id, ...need)
-    members = all.only(onlyOne(id, (await all.ask('GET /message', params)).replies, preferred))
-  } else {
-    const all = await membersOf(operation, topic)
-    members = all.only(await operation.supporting(all.addresses, ...need))
+  const call = { op: 'promote', topic, channel, ...idIn(id), token } as const
+  try {
+    const answer = await ask(operation, call, { preferred: node })
+    if (answer.outcome !== 'done' && answer.job?.stored !== true) throw notFound(call, answer)
+    return jobResult(answer, { promoted: answer.channels ?? [] })
+  } catch (error) {
+    const refusal = error instanceof AdminError ? error.result?.failed[0] : undefined
+    // A parent has no delay to end.
+    if (refusal?.code !== 'WAITS_FOR_CHILDREN') return orPartial<Promotion>({ promoted: [] })(error)
+    return jobResult({ node: refusal.node, warnings: [] }, { promoted: [] })
   }
-  const verdict = await search.promote(members, params)
-  requireFound(operation, id, verdict)
-  return { ...resultOf(operation, verdict, ({ promoted }) => ({ promoted })), ...verdict.total }
 }
 
-/** The topic's nodes that have a feature. The last three parameters are those of `Operation.supporting`. */
-export async function membersForId(
-  operation: Operation,
+/** The route follows the search, because only it can say that the message's publish id is pending. */
+export async function rerun(
+  lookup: Operation,
   topic: string,
+  channel: string,
   id: string,
-  feature: string,
-  description: string,
-  lacking = operation.failed,
-): Promise<HttpMembers> {
+  { node: preferred }: OnOneNode,
+): Promise<TotalResult<Rerun>> {
+  const call = { op: 'find', topic, channel, ...idIn(id) } as const
+  const { node, job } = await ask(lookup, call, { preferred, isForChange: true })
+  const isReplicated = job!.node !== undefined
+  const operation = lookup.nextStep()
+  operation.absentCodes.add('MESSAGE_NOT_FOUND')
+  const params = given({ topic, channel, id, cluster: isReplicated ? 'true' : undefined })
+  // The address that a replicated node advertises may be out of reach.
+  const { addresses } = lookup.discovered!
+  const asked = isReplicated && !addresses.includes(node) ? (addresses[0] ?? node) : node
+  const nodes = await operation.each([asked], async () => ({
+    node,
+    result: readAs(RERUN, await operation.post(asked, '/message/rerun', params)).result,
+  }))
+  const absence = `no nsqd has a record of message ${id} in channel ${channel}; if it is a dead letter, retry it instead`
+  operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', absence)
+  if (nodes[0] === undefined) throw incomplete(operation.result([]))
+  return { ...operation.result(nodes), result: nodes[0].result }
+}
+
+/** @throws {AdminError} `MESSAGE_NOT_FOUND` if no job has the id. */
+async function ask(
+  operation: Operation,
+  call: CallById,
+  options?: CallOptions,
+): Promise<AnswerOfNode> {
+  const answer = await search(operation, call, options)
+  if (answer.outcome === 'absent') throw notFound(call, answer)
+  return answer
+}
+
+/** Makes a call, and gives its errors the codes that `Admin` documents. */
+export function search(
+  operation: Operation,
+  call: CallById,
+  options?: CallOptions,
+): Promise<AnswerOfNode> {
+  const searchesPeers = operation.isWholeCluster || call.publish_id !== undefined
+  return askAboutJob(operation, call, { ...options, searchesPeers }).catch((error: unknown) => {
+    if (!(error instanceof AdminError) || !error.result?.failed.length) throw error
+    const { failed } = error.result
+    if (failed[0]!.code === 'IDS_NOT_TRACKED') invalid(failed[0]!.message, error.result)
+    if (failed.every(({ code }) => code === 'INCOMPLETE'))
+      throw cannotTell(idOf(call), error.result)
+    throw explained(error, call)
+  })
+}
+
+export function cannotTell(id: string, result: AdminResult): AdminError {
+  const message = `cannot tell whether message ${id} exists: ${describeFailures(result.failed)}`
+  return new AdminError('UNREACHABLE', message, result)
+}
+
+/** Turns the failure of a node into a result, since `allowPartial` decides whether that is an error. */
+function orPartial<T>(nothing: T): (error: unknown) => TotalResult<T> {
+  return (error) => {
+    if (!(error instanceof AdminError) || error.code !== 'INCOMPLETE') throw error
+    return { ...error.result!, nodes: [], ...nothing }
+  }
+}
+
+function idIn(id: Id): Pick<FindCall, 'publish_id' | 'message_id'> {
+  if (typeof id !== 'string') return { publish_id: id.publishId }
   if (!MESSAGE_ID.test(id)) invalid('id must be 16 hexadecimal digits')
-  const having = await operation.topicNodes(topic)
-  return membersAmong(
-    operation,
-    await operation.supporting(having, feature, description, lacking),
-    topic,
-  )
-}
-
-/**
- * Throws unless the search has found the message. There are two exceptions, in which the caller's
- * result reports the problem instead: a node has failed, or a node is away and the others know only
- * an ended message.
- *
- * @param absence the error's text if no node has this message id.
- */
-export function requireFound(
-  operation: Operation,
-  id: Id,
-  { kind, replies, gaps }: search.SearchResult<unknown>,
-  absence = `no nsqd has message ${nameOf(id)}`,
-): void {
-  if (kind === 'found' || operation.failed.length > 0) return
-  if (kind === 'absent') {
-    const text =
-      typeof id === 'string' ? absence : unknownMessage(operation, id, UNKNOWN_PUBLISH_ID)
-    throw new AdminError('MESSAGE_NOT_FOUND', text, operation.result([]))
-  }
-  if (replies.length === 0 || !operation.away?.length) throw cannotTell(operation, id, gaps)
-}
-
-export function cannotTell(operation: Operation, id: Id, gaps: readonly string[]): AdminError {
-  const result = withFailures(operation.result([]), operation.away ?? [], 'message')
-  const reason = result.departed?.warning ?? gaps.join('; ')
-  return new AdminError(
-    'UNREACHABLE',
-    `cannot tell whether message ${nameOf(id)} exists: ${reason}`,
-    result,
-  )
-}
-
-/**
- * The text of the error for an unknown id. It quotes the nodes that have given a reason, such as how far
- * back their finished records go, and otherwise names the possible causes.
- */
-function unknownMessage({ absent }: Operation, id: Id, causes: string): string {
-  const prefix = 'MESSAGE_NOT_FOUND: '
-  const reasons = absent
-    .filter(({ message }) => message.startsWith(prefix))
-    .map(({ node, message }) => `on ${node} ${message.slice(prefix.length)}`)
-  return reasons.length === 0
-    ? `no nsqd knows message ${nameOf(id)}: ${causes}`
-    : `message ${nameOf(id)} was not found: ${reasons.join('; ')}`
-}
-
-/**
- * Throws if several nodes know a message id. Nodes with the same `--node-id`, which is the default
- * on one host, give the same ids to different messages.
- */
-export function refuseAmbiguous(id: string, found: readonly { readonly node: string }[]): void {
-  if (found.length < 2) return
-  const nodes = found.map(({ node }) => node).join(', ')
-  const advice = 'address one nsqd directly, and give each its own --node-id'
-  throw new AdminError('AMBIGUOUS_ID', `id ${id} matches a message on each of ${nodes}: ${advice}`)
-}
-
-/** Chooses among the nodes that have a message id. @throws {AdminError} `AMBIGUOUS_ID` */
-export function onlyOne(
-  id: string,
-  found: readonly { readonly node: string }[],
-  preferred: string | undefined,
-): string[] {
-  const nodes = found.map(({ node }) => node)
-  if (preferred !== undefined && nodes.includes(preferred)) return [preferred]
-  refuseAmbiguous(id, found)
-  return nodes
-}
-
-/**
- * Builds the result of a search. The other nodes are not listed as absent, since only one node is
- * expected to have the message.
- */
-function resultOf<B, T>(
-  operation: Operation,
-  { kind, replies }: search.SearchResult<B>,
-  convert: (body: B) => T,
-): AdminResult<T> {
-  const nodes = replies.map(({ node, body }) => ({ node, ...convert(body) }))
-  const away = (kind === 'unknown' && operation.away) || []
-  return withFailures({ ...operation.result(nodes), absent: [] }, away, 'message')
-}
-
-function paramsOf(topic: string, id: Id): Params {
-  return typeof id === 'string' ? { topic, id } : { topic, publish_id: id.publishId }
-}
-
-function nameOf(id: Id): string {
-  return typeof id === 'string' ? id : id.publishId
-}
-
-function statusOf(status: Status): MessageStatus {
-  const {
-    id,
-    body_base64: body,
-    body_bytes: bodyBytes = 0,
-    headers,
-    published,
-    stored,
-    channels,
-  } = status
-  const optional: { -readonly [K in keyof MessageStatus]?: MessageStatus[K] } = {}
-  if (id !== undefined) optional.id = id
-  if (body !== undefined) {
-    optional.body = Buffer.from(body, 'base64')
-    optional.bodyBytes = bodyBytes
-  }
-  if (headers !== undefined) optional.headers = headers
-  if (published !== undefined) optional.publishedMs = published
-  return Object.assign(optional, { stored, channels: channels.map(inChannel) })
-}
-
-function inChannel(found: MessageInChannelBody): MessageInChannel {
-  const due = new Date(found.due || Number.NaN)
-  return {
-    channel: found.channel,
-    state: found.state,
-    ...(found.completed === true && { completed: true }),
-    ...(found.record !== undefined && { record: found.record }),
-    attempts: found.attempts,
-    ...(found.interruptions !== undefined && { interruptions: found.interruptions }),
-    ...(found.started !== undefined && { startedMs: found.started }),
-    due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
-    ...(found.children && { children: found.children }),
-    client: found.client || undefined,
-    why: found.why || undefined,
-    error: found.error || undefined,
-  }
+  return { message_id: id }
 }

@@ -24,7 +24,8 @@ import { consentToCreate, type Initial, initialOf, postCreate } from './initial-
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
 import { allowDiscarding, requireOnAll } from './refusals.ts'
-import { findMessage, refuseAmbiguous } from './one-message.ts'
+import { refuseAmbiguous } from '../one-job/errors.ts'
+import { findMessage } from './one-message.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
 
@@ -97,11 +98,10 @@ async function createAt(
 async function positionOf(operation: Operation, topic: string, given: Position): Promise<string> {
   const text = formatPosition(given)
   if (!text.startsWith(PUBLISH_ID)) return text
-  // A search of its own, since the nodes that lack the message are not absent from the move.
+  // An operation of its own, so that the move discovers the nodes for itself.
   const search = new Operation(operation.transport, operation.isWholeCluster)
   const found = await findMessage(search, topic, { publishId: text.slice(PUBLISH_ID.length) }, {})
   if (!found.ok) throw incomplete(found)
-  refuseAmbiguous(text, found.nodes)
   return found.id!
 }
 

@@ -1,14 +1,11 @@
-// Counts the records of `keep_finished`, and delivers the message of one again.
+// Counts the records of `keep_finished`.
 
 import { readAs, type TypeOf } from '../../responses/fields.ts'
 import { totalRecords } from '../../responses/merging.ts'
 import { MESSAGE_PAGES } from '../../responses/messages.ts'
-import { type RECORDS, RERUN } from '../../responses/records.ts'
-import { judge } from '../../search/index.ts'
-import type { MessageCounts, OnOneNode, Rerun } from '../job-types.ts'
-import { incomplete, type OnNode, type Operation } from '../operation.ts'
-import type { TotalResult } from '../types.ts'
-import { membersForId, onlyOne, requireFound } from './one-message.ts'
+import type { RECORDS } from '../../responses/records.ts'
+import type { MessageCounts } from '../job-types.ts'
+import type { OnNode, Operation } from '../operation.ts'
 
 export async function countRecords(
   operation: Operation,
@@ -42,37 +39,4 @@ export function recordCounts(
     finished: records.count,
     ...(!Number.isNaN(since.getTime()) && { recordsSince: since.toISOString() }),
   }
-}
-
-export async function rerun(
-  operation: Operation,
-  topic: string,
-  channel: string,
-  id: string,
-  { node: preferred }: OnOneNode,
-): Promise<TotalResult<Rerun>> {
-  const members = await membersForId(
-    operation,
-    topic,
-    id,
-    'keep_finished',
-    'finished records',
-    operation.absent,
-  )
-  const params = { topic, channel, id }
-  const known = await members.ask('GET /message', params)
-  const having = known.replies.filter(({ body }) => body.channels[0]?.record !== undefined)
-  const replies = await operation.each(onlyOne(id, having, preferred), async (node) => ({
-    body: readAs(RERUN, await operation.post(node, '/message/rerun', params)),
-  }))
-  const verdict = await judge({ ...known, replies }, () => true)
-  requireFound(
-    operation,
-    id,
-    verdict,
-    `no nsqd has a record of message ${id} in channel ${channel}; if it is a dead letter, retry it instead`,
-  )
-  const nodes = replies.map(({ node, body }) => ({ node, result: body.result }))
-  if (nodes[0] === undefined) throw incomplete(operation.result([]))
-  return { ...operation.result(nodes), absent: [], result: nodes[0].result }
 }

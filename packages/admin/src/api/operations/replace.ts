@@ -1,19 +1,21 @@
-// Replaces a message on the node that has its publish id.
+// Replaces a message on the node that has its publish id. A job call finds that node. The route then
+// makes the change, because it has checks and results that the call `replace` lacks.
+
+import { homeOf, isDecisive } from '@tsq/protocol'
 
 import type { PlainTimes } from '@tsq/protocol/calls'
 
 import { readAs } from '../../responses/fields.ts'
 import { REPLACED } from '../../responses/messages.ts'
-import { homeAmong, locate } from '../../search/index.ts'
 import { invalid } from '../arguments.ts'
-import { incompleteLists } from '../departed.ts'
+import { incompleteLists, withFailures } from '../departed.ts'
 import { AdminError } from '../error.ts'
 import type { Replaced, ReplaceOptions } from '../job-types.ts'
 import { type Described, topologyOf } from '../members/topology.ts'
-import { incomplete, type OnNode, type Operation } from '../operation.ts'
+import { incomplete, type Operation } from '../operation.ts'
 import { given } from '../transport.ts'
 import type { TotalResult } from '../types.ts'
-import { cannotTell } from './one-message.ts'
+import { cannotTell, search } from './one-message.ts'
 
 export async function replace(
   lookup: Operation,
@@ -22,7 +24,7 @@ export async function replace(
   body: string | Uint8Array,
   { delayMs = 0, key, ttlMs, headers, token, afterRun, ifId, channel }: PlainTimes<ReplaceOptions>,
 ): Promise<TotalResult<Replaced>> {
-  const { node } = await nodeFor(lookup, topic, publishId, key ?? publishId)
+  const { node, cluster } = await nodeFor(lookup, topic, publishId, key ?? publishId)
   // Once the node is chosen, the result depends on it alone.
   const operation = lookup.nextStep()
   const request = {
@@ -38,6 +40,7 @@ export async function replace(
       key,
       defer: Math.ceil(delayMs),
       ttl: ttlMs,
+      cluster,
     }),
     body: JSON.stringify({ body_base64: Buffer.from(body).toString('base64'), headers }),
   } as const
@@ -56,33 +59,39 @@ export async function replace(
   throw incomplete(operation.result([]))
 }
 
-/** The node that knows the id, or else the one that a `ProducerPool` would choose. */
+/**
+ * The node that knows the id, or else the one that a `ProducerPool` would choose. With `cluster`, it is a
+ * replicated node that makes this choice itself.
+ */
 async function nodeFor(
   operation: Operation,
   topic: string,
   publishId: string,
   key: string,
-): Promise<OnNode<Described>> {
-  const { nodes, members, isRouted } = await topologyOf(operation, topic)
+): Promise<{ readonly node: string; readonly cluster?: 'true' }> {
+  const { nodes, coverage, isRouted } = await topologyOf(operation, topic)
   if (isRouted) return nodes.toSorted(bestForwarderFirst)[0]!
-  const isOnlyNode = nodes.length === 1 && incompleteLists(operation).length === 0
-  if (isOnlyNode && (await members.gaps()).length === 0) return nodes[0]!
-  const { kind, replies, gaps } = await locate(members.ignoringDeparted(), topic, publishId)
-  if (replies[0] !== undefined && kind === 'unknown')
-    operation.warnings.push(
-      `another node may have a later message ${publishId}: ${gaps.join('; ')}`,
-    )
-  if (replies[0] !== undefined) return nodes.find(({ node }) => node === replies[0]!.node)!
-  if (operation.failed[0]?.code.startsWith('INVALID_') === true)
-    invalid(operation.failed[0].message, operation.result([]))
-  // A node that does not respond is not a reason to add the message to another.
-  if (kind === 'unknown') throw cannotTell(operation, { publishId }, gaps)
-  const having = nodes.filter(
-    ({ node }) =>
-      !operation.absent.some((one) => one.node === node && one.code === 'TOPIC_NOT_FOUND'),
+  const doubts = incompleteLists(operation)
+  const isOnlyNode = nodes.length === 1 && doubts.length + operation.failed.length === 0
+  if (isOnlyNode && (await coverage()).length === 0) return nodes[0]!
+  // Unlike a find, this needs only the permission to publish.
+  const call = { op: 'cancel', topic, publish_id: publishId, dry_run: true } as const
+  const answer = await search(operation, call, { ignoresDeparted: true }).catch(
+    (error: unknown) => {
+      // A node that does not respond is not a reason to add the message to another.
+      const hasFailed = error instanceof AdminError && error.code === 'INCOMPLETE'
+      throw hasFailed ? cannotTell(publishId, error.result!) : error
+    },
   )
-  operation.expectTarget(having, topic)
-  return homeAmong(having, key)
+  if (answer.scope === 'cluster')
+    return { ...nodes.toSorted(bestForwarderFirst)[0]!, cluster: 'true' }
+  if (!isDecisive(answer) && doubts.length > 0)
+    throw cannotTell(publishId, withFailures(operation.result([]), doubts, 'message'))
+  if (answer.outcome !== 'absent') return { node: answer.node }
+  // A peer that discovery has not listed may lack the topic.
+  const having = nodes.filter(({ node }) => operation.discovered!.addresses.includes(node))
+  const open = having.filter(({ isDraining }) => !isDraining)
+  return homeOf(key, open.length > 0 ? open : having)!
 }
 
 /** Any node forwards a replacement, unless it is draining or cut off from the others. */
