@@ -75,7 +75,7 @@ test('a publish id of a local topic is also searched on the peers of the given n
     '/calls': { replies: [{ outcome: 'unchanged', scope: 'node', job, jobs: [] }] },
   })
   const admin = await adminOf(t, {
-    '/info': { features: ['calls', 'announces_drain'], peers: [peer.address] },
+    '/info': { features: ['calls', 'results'], peers: [peer.address] },
     '/stats': { topics: [{ topic_name: 'mail', replicated: false }] },
     '/calls': { replies: [{ outcome: 'absent', scope: 'node' }] },
   })

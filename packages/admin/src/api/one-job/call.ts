@@ -20,6 +20,8 @@ import { type CallById, explained, idOf, mayBeMessageId, notFound } from './erro
 export interface AnswerOfNode extends JobAnswer {
   /** The HTTP address of the node that has the job. */
   readonly node: string
+  /** The address that has answered. Unlike the one that a replicated node advertises, it is known to be reachable. */
+  readonly asked: string
   readonly warnings: readonly string[]
 }
 
@@ -65,7 +67,8 @@ export async function callAboutSchedules(admin: Admin, call: ScheduleCall): Prom
       isChange ? { ...call, token: randomUUID() } : call,
     )
     const warnings = [...discovered.warnings, ...(reply.warnings ?? [])]
-    const found = { ...reply, node: reply.node ?? discovered.addresses[0]!, warnings }
+    const node = reply.node ?? discovered.addresses[0]!
+    const found = { ...reply, node, asked: node, warnings }
     return { ...jobResult(found, {}), answer: found }
   })
   return answer
@@ -96,7 +99,8 @@ export async function askAboutJob(
       caller.suggest(call.topic, discovered.addresses[0]!)
     const isRead = call.op === 'find' || call.op === 'children'
     const answer = await caller.ask(isRead ? call : { token: randomUUID(), ...call }, options)
-    return { ...answer, node: answer.job?.node ?? answer.node!, warnings: discovered.warnings }
+    const asked = answer.node!
+    return { ...answer, node: answer.job?.node ?? asked, asked, warnings: discovered.warnings }
   }
   const isChosen = mayBeMessageId(call) && discovered.addresses.includes(preferred ?? '')
   const chosen = isChosen ? await ask(preferred) : undefined

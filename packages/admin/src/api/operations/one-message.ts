@@ -93,14 +93,10 @@ export async function rerun(
   { node: preferred }: OnOneNode,
 ): Promise<TotalResult<Rerun>> {
   const call = { op: 'find', topic, channel, ...idIn(id) } as const
-  const { node, job } = await ask(lookup, call, { preferred, isForChange: true })
-  const isReplicated = job!.node !== undefined
+  const { node, asked, scope } = await ask(lookup, call, { preferred, isForChange: true })
   const operation = lookup.nextStep()
   operation.absentCodes.add('MESSAGE_NOT_FOUND')
-  const params = given({ topic, channel, id, cluster: isReplicated ? 'true' : undefined })
-  // The address that a replicated node advertises may be out of reach.
-  const { addresses } = lookup.discovered!
-  const asked = isReplicated && !addresses.includes(node) ? (addresses[0] ?? node) : node
+  const params = given({ topic, channel, id, cluster: scope === 'cluster' ? 'true' : undefined })
   const nodes = await operation.each([asked], async () => ({
     node,
     result: readAs(RERUN, await operation.post(asked, '/message/rerun', params)).result,

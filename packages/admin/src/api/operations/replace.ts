@@ -83,8 +83,7 @@ async function nodeFor(
       throw hasFailed ? cannotTell(publishId, error.result!) : error
     },
   )
-  if (answer.scope === 'cluster')
-    return { ...nodes.toSorted(bestForwarderFirst)[0]!, cluster: 'true' }
+  if (answer.scope === 'cluster') return { node: answer.asked, cluster: 'true' }
   if (!isDecisive(answer) && doubts.length > 0)
     throw cannotTell(publishId, withFailures(operation.result([]), doubts, 'message'))
   if (answer.outcome !== 'absent') return { node: answer.node }
