@@ -66,7 +66,8 @@ export type {
 
 // For `Queue`, the commands, nsqadmin and the outbox relay. The `tsq` package does not export these.
 export { failingDeparted, lacksOnlyDeparted } from './departed.ts'
-export { type AnswerOfNode, callAboutSchedules, callJob, jobResult } from './one-job/call.ts'
+export { type AnswerOfNode, jobResult } from './one-job/ask.ts'
+export { callAboutSchedules, callJob } from './one-job/call.ts'
 export { cancelJob, type JobCancellation } from './one-job/cancel.ts'
 export { type JobInChannel, type JobStatus, jobStatusOf } from './one-job/status.ts'
 export { isTemporary } from './temporary.ts'

@@ -1,39 +1,14 @@
-// Makes a call about a job for `Admin`, the commands and the web UI. nsqd resolves the id and names
-// the job's state. See docs/reference/job-calls.md.
+// The functions by which the commands and the web UI make job calls through an `Admin`.
 
 import { randomUUID } from 'node:crypto'
 
-import { hostPort } from '@tsq/daemon'
-import { CALLS_FEATURE, type JobAnswer, type ScheduleCall } from '@tsq/protocol'
+import type { ScheduleCall } from '@tsq/protocol'
 
-import { type AskOptions, JobCaller } from '../../calls/index.ts'
-import { readAs } from '../../responses/fields.ts'
-import { INFO, type InfoBody } from '../../responses/nodes.ts'
 import type { Admin } from '../admin.ts'
 import { AdminError } from '../error.ts'
 import { RUNNER } from '../methods/base.ts'
-import type { OnNode, Operation } from '../operation.ts'
-import { type Discovered, type Transport, TRANSPORT } from '../transport.ts'
-import type { NodeFailure, TotalResult } from '../types.ts'
-import { type CallById, explained, idOf, mayBeMessageId, notFound } from './errors.ts'
-
-export interface AnswerOfNode extends JobAnswer {
-  /** The HTTP address of the node that has the job. */
-  readonly node: string
-  /** The address that has answered. Unlike the one that a replicated node advertises, it is known to be reachable. */
-  readonly asked: string
-  readonly warnings: readonly string[]
-}
-
-export interface CallOptions extends AskOptions {
-  /** The node that is meant if several have the message id. */
-  readonly preferred?: string | undefined
-  /** Whether a local topic is also searched on the replicated nodes that discovery has not listed. */
-  readonly searchesPeers?: boolean
-}
-
-/** The shortest of any transport. nsqd replies before it, and says what it was waiting for. */
-const REQUEST_TIMEOUT_MS = 5_000
+import { type AnswerOfNode, askAboutJob, callerFor, discoverCallable, jobResult } from './ask.ts'
+import { type CallById, explained, idOf, notFound } from './errors.ts'
 
 /**
  * Makes the call on the nodes that `admin` manages, over its connections.
@@ -72,109 +47,4 @@ export async function callAboutSchedules(admin: Admin, call: ScheduleCall): Prom
     return { ...jobResult(found, {}), answer: found }
   })
   return answer
-}
-
-/** Puts what an answer says into the form of `Admin`'s results, which the commands print. */
-export function jobResult<T extends object>(
-  { node, warnings }: Pick<AnswerOfNode, 'node' | 'warnings'>,
-  facts: T,
-): TotalResult<T> {
-  return { ok: true, nodes: [{ node, ...facts }], failed: [], absent: [], warnings, ...facts }
-}
-
-/**
- * Makes the call as a step of an operation. A job that does not exist is an answer.
- *
- * @param call a change gets a new token, unless it has one.
- */
-export async function askAboutJob(
-  operation: Operation,
-  call: CallById,
-  { preferred, searchesPeers, ...options }: CallOptions,
-): Promise<AnswerOfNode> {
-  const discovered = await discoverCallable(operation, call.topic, searchesPeers)
-  const ask = async (nsqd?: string): Promise<AnswerOfNode> => {
-    const caller = callerFor(operation, discovered, nsqd)
-    if (operation.transport.scope === 'cluster')
-      caller.suggest(call.topic, discovered.addresses[0]!)
-    const isRead = call.op === 'find' || call.op === 'children'
-    const answer = await caller.ask(isRead ? call : { token: randomUUID(), ...call }, options)
-    const asked = answer.node!
-    return { ...answer, node: answer.job?.node ?? asked, asked, warnings: discovered.warnings }
-  }
-  const isChosen = mayBeMessageId(call) && discovered.addresses.includes(preferred ?? '')
-  const chosen = isChosen ? await ask(preferred) : undefined
-  // One node cannot rule out that another has the job.
-  return chosen !== undefined && isOwnMessage(chosen, call) ? chosen : ask()
-}
-
-/** @param nsqd the only node to ask. */
-function callerFor({ transport }: Operation, discovered: Discovered, nsqd?: string): JobCaller {
-  const known: Transport = {
-    lookupds: transport.lookupds,
-    discover: () => Promise.resolve(discovered),
-    request: (address, request) => transport.request(address, request),
-    close() {},
-  }
-  const options = {
-    [TRANSPORT]: known,
-    nsqd,
-    requestTimeoutMs: transport.requestTimeoutMs ?? REQUEST_TIMEOUT_MS,
-  }
-  return new JobCaller(options)
-}
-
-/** Discovers the nodes of a topic. One that does not answer job calls counts as failed. */
-async function discoverCallable(
-  operation: Operation,
-  topic: string,
-  searchesPeers = false,
-): Promise<Discovered> {
-  const having = operation.discovered?.addresses ?? (await operation.discover(topic))
-  const discovered = operation.discovered!
-  // Any replicated node answers for a topic that only other nodes have.
-  const candidates = having.length > 0 ? having : (discovered.fleet?.replicated ?? [])
-  const nodes = await operation.read(candidates, '/info', {}, (json) => readAs(INFO, json))
-  const able = nodes.filter(({ features }) => features.includes(CALLS_FEATURE))
-  const unable = nodes.filter((one) => !able.includes(one)).map(({ node }) => unsupported(node))
-  if (able.length === 0 && unable.length > 0)
-    throw new AdminError('NOT_SUPPORTED', unable.map(({ message }) => message).join('; '))
-  const [peers, missed] = searchesPeers ? unlistedPeers(discovered, able) : [[], []]
-  const addresses = [...able.map(({ node }) => node), ...peers]
-  // The first is asked for all, and should not be one that is cut off from the others.
-  const replicated = able
-    .filter((one) => one.peers !== undefined)
-    .toSorted((a, b) => b.peers!.length - a.peers!.length)
-    .map(({ node }) => node)
-  // nsqadmin's discovery does not say which nodes replicate.
-  const fleet =
-    discovered.fleet ??
-    (replicated.length > 0 ? { asked: having, failed: [], members: [] } : undefined)
-  return {
-    ...discovered,
-    addresses,
-    failed: [...operation.failed, ...unable, ...missed],
-    ...(fleet && { fleet: { ...fleet, replicated } }),
-  }
-}
-
-/** No node answers for another's part of a local topic. Returns the peers to ask too, and those that are stopped. */
-function unlistedPeers(
-  { isExempt, fleet, missed = [] }: Discovered,
-  nodes: readonly OnNode<InfoBody>[],
-): [running: string[], stopped: NodeFailure[]] {
-  if (isExempt !== true) return [[], []]
-  const advertised = nodes.map((one) => hostPort(one.broadcast_address, one.http_port))
-  const named = new Set(nodes.flatMap(({ peers = [] }) => peers))
-  const running = named.difference(new Set([...fleet!.asked, ...advertised]))
-  return [[...running], missed.filter(({ node }) => !running.has(node))]
-}
-
-function unsupported(node: string): NodeFailure {
-  const message = `${node} does not answer calls about single messages; it must be tsq's nsqd, of a supported release`
-  return { node, kind: 'nsqd', code: 'NOT_SUPPORTED', message }
-}
-
-function isOwnMessage({ outcome, job, late = [] }: JobAnswer, call: CallById): boolean {
-  return outcome === 'done' || late.length > 0 || job?.message_id === idOf(call)
 }

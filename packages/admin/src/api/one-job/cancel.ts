@@ -4,7 +4,8 @@ import type { CancelCall } from '@tsq/protocol'
 
 import type { Admin } from '../admin.ts'
 import type { Cancellation, TotalResult } from '../types.ts'
-import { callJob, jobResult } from './call.ts'
+import { jobResult } from './ask.ts'
+import { callJob } from './call.ts'
 import { notFound } from './errors.ts'
 
 export interface JobCancellation extends Cancellation {
