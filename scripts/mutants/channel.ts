@@ -35,7 +35,7 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/log/holes.js',
     text: 'this.#sizesBefore.length > index',
     replacement: 'false',
-    caughtBy: 'packages/broker/test/log/holes.test.ts',
+    caughtBy: 'packages/broker/test/log/holes.full.test.ts',
   },
   {
     name: 'channel: counts removed messages towards max_depth',
@@ -134,14 +134,14 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/peek/peek.js',
     text: 'index === undefined ?',
     replacement: 'true ?',
-    caughtBy: 'packages/broker/test/peek/delivery-order.test.ts',
+    caughtBy: 'packages/broker/test/peek/delivery-order.full.test.ts',
   },
   {
     name: 'channel: peeks without regard to weights',
     file: 'broker/dist/src/channel/order/forecast.js',
     text: 'strideOf(group)',
     replacement: '1',
-    caughtBy: 'packages/broker/test/peek/delivery-order.test.ts',
+    caughtBy: 'packages/broker/test/peek/delivery-order.full.test.ts',
   },
   {
     name: 'channel: a copy gets a limit that stops publishes',

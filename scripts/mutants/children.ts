@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const FAMILIES = 'packages/broker/test/families/families.test.ts'
+const FAMILIES = 'packages/broker/test/families/families.full.test.ts'
 const FAILED = 'packages/tsq/test/queue/failed-children.full.test.ts'
 const MODEL = 'packages/broker/test/families/model.test.ts'
 const AGAIN = 'packages/broker/test/families/starting-again.test.ts'

@@ -158,7 +158,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
       'beforeSuccess: 11',
       'beforeSuccess: 99',
     ),
-    caughtBy: 'packages/tsq/test/client/batches.test.ts',
+    caughtBy: 'packages/tsq/test/client/batches.full.test.ts',
   },
   simulated(
     "delays a loop's error",
@@ -292,7 +292,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
       'this.#settings.onClosing.add(returnUntried)',
       '',
     ),
-    caughtBy: 'packages/tsq/test/client/batches.test.ts',
+    caughtBy: 'packages/tsq/test/client/batches.full.test.ts',
   },
   ...GATEWAY_MUTANTS,
 ]

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const CASES = 'packages/nsqd/test/cluster/simulation/changes/narrow-cases.full.test.ts'
-const RECORDS = 'packages/broker/test/dedupe/recorded-cancellations.test.ts'
+const RECORDS = 'packages/broker/test/dedupe/recorded-cancellations.full.test.ts'
 
 /** Bugs by which nsqd confirms a change that a failure can still undo. */
 export const CONFIRMATION_MUTANTS: readonly Mutant[] = [

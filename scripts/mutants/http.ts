@@ -6,7 +6,7 @@ function mutant(name: string, file: string, text: string, replacement: string): 
     file: `daemon/dist/src/http/server/fast-path/${file}.js`,
     text,
     replacement,
-    caughtBy: 'packages/nsqd/test/http/publish/differential/differential.test.ts',
+    caughtBy: 'packages/nsqd/test/http/publish/differential/differential.full.test.ts',
   }
 }
 

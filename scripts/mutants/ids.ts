@@ -20,21 +20,21 @@ export const ID_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/channel/operations/replaced-runs.js',
     text: 'this.#channel.cancel(run);',
     replacement: ';',
-    caughtBy: 'packages/broker/test/dedupe/after-run.test.ts',
+    caughtBy: 'packages/broker/test/dedupe/after-run.full.test.ts',
   },
   {
     name: 'track_ids: drops a replaced run that did not finish',
     file: 'broker/dist/src/channel/responses/retries.js',
     text: 'replacedRuns?.has(sequence) === true',
     replacement: 'false',
-    caughtBy: 'packages/broker/test/dedupe/after-run.test.ts',
+    caughtBy: 'packages/broker/test/dedupe/after-run.full.test.ts',
   },
   {
     name: 'track_ids: forgets in a restart that a replacement waits for a lease',
     file: 'broker/dist/src/dedupe/pending-ids.js',
     text: 'this.deliverAfter(runs, successor, dueMs);',
     replacement: ';',
-    caughtBy: 'packages/broker/test/dedupe/after-run.test.ts',
+    caughtBy: 'packages/broker/test/dedupe/after-run.full.test.ts',
   },
   {
     name: 'track_ids: replaces a running message',
@@ -62,7 +62,7 @@ export const ID_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/dedupe/duplicates.js',
     text: 'this.release(cancelled);',
     replacement: '',
-    caughtBy: 'packages/broker/test/dedupe/tracked-ids.test.ts',
+    caughtBy: 'packages/broker/test/dedupe/tracked-ids.full.test.ts',
   },
   {
     name: 'track_ids: delivers a replaced message after a failover',

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const SIMULATION = 'packages/nsqd/test/simulation/leases/leases.full.test.ts'
-const STAGED = 'packages/broker/test/channel/leases/leases.test.ts'
+const STAGED = 'packages/broker/test/channel/leases/leases.full.test.ts'
 const RESTARTS = 'packages/broker/test/channel/leases/restarts.test.ts'
 const MODEL = 'packages/broker/test/channel/leases/model.full.test.ts'
 const CONFIRMATIONS = 'packages/broker/test/channel/leases/confirmations.test.ts'

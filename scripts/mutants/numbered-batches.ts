@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const BROKER = 'packages/broker/test/dedupe/numbered-batches.test.ts'
+const BROKER = 'packages/broker/test/dedupe/numbered-batches.full.test.ts'
 const CLUSTER = 'packages/nsqd/test/cluster/ids/numbered-batches.full.test.ts'
 const RESENDS = 'packages/tsq/test/client/resends.test.ts'
 const KILLS = 'packages/tsq/test/client/resends.full.test.ts'

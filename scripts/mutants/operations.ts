@@ -9,7 +9,7 @@ function mutantsCaughtBy(caughtBy: string) {
 }
 
 const resized = mutantsCaughtBy('packages/nsqd/test/cluster/resizer.full.test.ts')
-const missing = mutantsCaughtBy('packages/nsqd/test/cluster/missing-partitions.test.ts')
+const missing = mutantsCaughtBy('packages/nsqd/test/cluster/missing-partitions.full.test.ts')
 const tombstoned = mutantsCaughtBy('packages/nsqd/test/cluster/departure.full.test.ts')
 const ambiguous = mutantsCaughtBy('packages/nsqd/test/cluster/ambiguous-deletion.full.test.ts')
 const skewed = mutantsCaughtBy('packages/nsqd/test/cluster/clock-differences.full.test.ts')

@@ -11,7 +11,7 @@ const caughtBy =
     replacement,
     caughtBy: test,
   })
-const interrupted = caughtBy('packages/nsqd/test/schedules/run.test.ts')
+const interrupted = caughtBy('packages/nsqd/test/schedules/run.full.test.ts')
 const local = caughtBy('packages/nsqd/test/schedules/local.full.test.ts')
 
 /** One for each safety rule of schedules. */

@@ -5,7 +5,7 @@ import type { Mutant } from './mutant.ts'
 const LIMITS_MODEL = 'packages/broker/test/limits-model/limits-model.full.test.ts'
 const SETTINGS_MODEL = 'packages/broker/test/settings-model/settings-model.full.test.ts'
 const FILTER_MODEL = 'packages/broker/test/filter/twin.model.full.test.ts'
-const LEVELS = 'packages/broker/test/recovery/levels.test.ts'
+const LEVELS = 'packages/broker/test/recovery/levels.full.test.ts'
 const RATES = 'packages/nsqd/test/cluster/simulation/rates/rates.full.test.ts'
 const REQUESTS = 'packages/nsqd/test/simulation/settings/requests.full.test.ts'
 

@@ -22,6 +22,13 @@ export interface Report extends Usage {
   readonly failures: Failure[]
 }
 
+const readings: Pick<Report, keyof Usage | 'seconds'>[] = []
+
+/** Call when a file has ended. The reporter hears of that only later, if the next tests do not yield. */
+export function noteEndOfFile(): void {
+  readings.push({ ...readUsage(), seconds: process.uptime() })
+}
+
 export function emptyReport(): Report {
   return { passed: 0, skips: [], failures: [], seconds: 0, cpuSeconds: 0, starvedSeconds: 0 }
 }
@@ -45,13 +52,13 @@ function record(report: Report, event: TestEvent): void {
 
 export default async function* reporter(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   let report = emptyReport()
-  const line = (): string =>
-    `${JSON.stringify({ ...report, ...readUsage(), seconds: process.uptime() })}\n`
+  const line = (): string => `${JSON.stringify({ ...report, ...readings.shift() })}\n`
   for await (const event of events) {
     if (event.type === 'test:pass' && event.data.name === NEXT_FILE) {
       yield line()
       report = emptyReport()
     } else record(report, event)
   }
+  noteEndOfFile()
   yield line()
 }

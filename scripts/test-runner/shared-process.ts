@@ -5,11 +5,18 @@ import { pathToFileURL } from 'node:url'
 
 import { reseed } from '@tsq/testing'
 
-import { NEXT_FILE } from './reporter.ts'
+import { NEXT_FILE, noteEndOfFile } from './reporter.ts'
 
 for (const [i, file] of process.argv.splice(2).entries()) {
   // Tests run in order, so this one starts when the previous file's have ended.
-  if (i > 0) await new Promise((resolve) => void test(NEXT_FILE, resolve))
+  if (i > 0) {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    void test(NEXT_FILE, () => {
+      noteEndOfFile()
+      resolve()
+    })
+    await promise
+  }
   reseed()
   await import(pathToFileURL(file).href)
 }

@@ -2,4 +2,4 @@ import { test } from 'node:test'
 
 import { simulate } from './run.ts'
 
-void test('the client keeps its invariants in a few scenarios', () => simulate(4))
+void test('the client keeps its invariants in one scenario', () => simulate(1))

@@ -1,6 +1,6 @@
 // The nodes that a call can ask: all nodes of a replicated cluster, and otherwise this node alone.
 
-import { allPartitions, type Coordinator, type NoAnswer } from '@tsq/cluster'
+import { allPartitions, type NoAnswer } from '@tsq/cluster'
 import { isScheduleCall, type JobCall, type TopicName } from '@tsq/protocol'
 
 import { CallError } from '../call-error.ts'
@@ -28,8 +28,6 @@ export interface Nodes {
   outsiders(): Promise<readonly string[]>
   /** Undefined unless the topic is partitioned. @throws {CallError} 503 */
   firstPartition(): FirstPartition | undefined
-  /** The addresses of the nodes that lack a feature. */
-  lacking(feature: Parameters<Coordinator['peers']['lacking']>[0]): readonly string[]
 }
 
 /** The partition that takes a queue's new schedules. No change of the count retires it. */
@@ -53,7 +51,6 @@ export function loneNode(
     homeOf: () => undefined,
     outsiders,
     firstPartition: () => undefined,
-    lacking: () => [],
   }
 }
 
@@ -134,7 +131,6 @@ export class Cluster {
           outside.length === 0 && others.every(({ movedAt }) => movedAt === undefined)
         return first && { shard: first.shard, leader: leaderOf(first.shard), isOnlyHome }
       },
-      lacking: (feature) => coordinator?.peers.lacking(feature) ?? [],
     }
   }
 }

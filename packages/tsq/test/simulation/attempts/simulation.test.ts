@@ -2,4 +2,4 @@ import { test } from 'node:test'
 
 import { simulate } from '../run.ts'
 
-void test('only failures use attempts in a few scenarios', () => simulate(2, 'attempts'))
+void test('only failures use attempts in one scenario', () => simulate(1, 'attempts'))

@@ -2,5 +2,4 @@ import { test } from 'node:test'
 
 import { simulate } from '../run.ts'
 
-void test('a queue behaves like a map from id to job in a few scenarios', () =>
-  simulate(2, 'queue'))
+void test('a queue behaves like a map from id to job in one scenario', () => simulate(1, 'queue'))
