@@ -72,6 +72,8 @@ function parseForFaye(text: string): object {
   return JSON.parse(JSON.stringify(parseJson(text), keepDigits)) as object
 }
 
-function keepDigits(_key: string, value: unknown): unknown {
-  return isLosslessNumber(value) ? value.toString() : value
+/** A replacer's `value` is the result of `toJSON`, so this reads the member itself. */
+function keepDigits(this: Record<string, unknown>, key: string, value: unknown): unknown {
+  const member = this[key]
+  return isLosslessNumber(member) ? member.digits : value
 }
