@@ -16,6 +16,7 @@ import { Machine } from './machine.ts'
 import { installRuntime } from './node-versions.ts'
 import { useShop } from './shop.ts'
 import { SMOKE_RESULT, smokeProgram } from './smoke.ts'
+import { readFileSync } from 'node:fs'
 
 const { GUIDE_EXAMPLES, GUIDES, runExamples, typeCheck } = (await import(
   join(repositoryFolder, 'scripts/dist/manual/examples.js')
@@ -93,7 +94,10 @@ test('Jest loads every entry point without configuration, and in its ES module m
 
 test('tsq/otel loads in both builds once its optional peer is installed', async () => {
   await assert.rejects(machine.run(`node --eval "require('@opentelemetry/api')"`))
-  await machine.run('npm install --ignore-scripts @opentelemetry/api@1.9.0')
+  // npm has the workspace's version in its cache.
+  const manifest = JSON.parse(readFileSync(join(repositoryFolder, 'package.json'), 'utf8'))
+  const version = manifest.devDependencies['@opentelemetry/api']
+  await machine.run(`npm install --ignore-scripts @opentelemetry/api@${version}`)
   const code =
     "const p = new (require('tsq').Producer)({ nsqd: 'a:1', tracing: require('tsq/otel').tracing() })"
   machine.write('otel.cjs', code)

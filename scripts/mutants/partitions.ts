@@ -12,7 +12,7 @@ const caughtBy =
     replacement,
     caughtBy: `packages/${test}.test.ts`,
   })
-const leadership = caughtBy('nsqd/test/cluster/shards/leadership')
+const leadership = caughtBy('nsqd/test/cluster/shards/leadership.full')
 const handover = caughtBy('nsqd/test/cluster/shards/handover.full')
 const fullDisk = caughtBy('nsqd/test/cluster/full-disk.full')
 const forwarder = caughtBy('nsqd/test/cluster/forwarding/forwarder')

@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const CORRELATE = 'replay/http/correlate'
+const CORRELATE = 'replay/http/correlate.full'
 const GATE = 'replay/gate/unchanged.full'
 
 function mutant(
@@ -54,7 +54,7 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
     'http/fingerprints',
     "field.value === '' || isPassword(field)",
     "field.value === ''",
-    'http/secrets',
+    'http/secrets.full',
   ),
   mutant(
     'the gate accepts any order of a text',

@@ -4,6 +4,7 @@ import { TimeSlicer } from '@tsq/broker'
 import { HttpError } from '@tsq/daemon'
 
 import { adminRoutes } from '../../src/http/admin/admin-routes.ts'
+import { cancelRoute } from '../../src/http/jobs/change-routes.ts'
 import { withTombstones } from '../../src/http/middleware/tombstones.ts'
 import type { Registrations } from '../../src/lookup/lookupds.ts'
 import { TOPIC } from './simulation/clients.ts'
@@ -37,7 +38,8 @@ export async function send(node: SimulatedNode, target: string, options: Request
   }
   const [path, params = ''] = target.split('?')
   const method = settings === undefined ? 'POST' : 'PUT'
-  const found = adminRoutes(host).find((one) => one.path === path && one.method === method)!
+  const routes = [...adminRoutes(host), cancelRoute(host as never)]
+  const found = routes.find((one) => one.path === path && one.method === method)!
   const route = withTombstones(found, host)
   try {
     await route.handle({
