@@ -18,7 +18,7 @@ const paused = mutantsCaughtBy('packages/nsqd/test/cluster/resize-pause.test.ts'
 const seen = mutantsCaughtBy('packages/nsqd/test/cluster/findings.full.test.ts')
 const reported = mutantsCaughtBy('packages/nsqd/test/cluster/loss-reports.full.test.ts')
 const joined = mutantsCaughtBy('packages/nsqd/test/cluster/ids/numbers.full.test.ts')
-const refused = mutantsCaughtBy('packages/nsqd/test/cluster/minimum.test.ts')
+const refused = mutantsCaughtBy('packages/nsqd/test/cluster/minimum.full.test.ts')
 const missed = mutantsCaughtBy('packages/admin/test/missed-nodes.test.ts')
 
 /** One for each rule that keeps a partitioned topic safe from routine operation. */
