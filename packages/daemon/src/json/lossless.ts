@@ -3,8 +3,8 @@
 import { isLosslessNumber, isSameNumber, LosslessNumber } from '@tsq/protocol/values'
 
 /**
- * A double keeps 15 digits, unless the exponent is extreme. Other texts are parsed without a reviver, which is
- * several times faster. A match inside a string only costs time.
+ * A double keeps 15 digits, unless the exponent is extreme. A text without a match needs no reviver, and so is
+ * parsed several times faster. A match inside a string only costs time.
  */
 const POSSIBLY_UNSAFE_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|[\d.]+[eE])/
 const INTEGER = /^-?\d+$/
