@@ -41,6 +41,7 @@ export const FEATURES = [
   'results',
   'queue_schedules',
   'message_fields',
+  'homes',
 ] as const
 
 export interface Leader extends ShardStatus {
