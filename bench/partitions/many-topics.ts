@@ -1,4 +1,4 @@
-// What the number of partitioned topics costs a cluster of three nsqd with standbys. NATS keeps running.
+// What the number of replicated topics costs a cluster of three nsqd with standbys. NATS keeps running.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -12,8 +12,7 @@ import { createPartitioned, STUCK_MS, verifyDepth } from './topics.ts'
 
 const USAGE =
   'usage: many-topics.js <nats-server> [--topics=1,100,1000] [--checkout=<built checkout>] [--idle-seconds=10] [--logs=<folder>]'
-const PARTITIONS = 6
-/** Enough to reach every partition. */
+const PARTITIONS = 1
 const KEYS = 24
 const CONCURRENT_CREATIONS = 8
 const ROUND_PAUSE_MS = 20

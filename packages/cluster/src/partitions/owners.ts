@@ -13,6 +13,7 @@ interface OwnersContext {
   readonly random: () => number
   readonly catalog: Catalog
   readonly replicaStreams: ReplicaStreams
+  readonly shards: { homeFor(topic: TopicName): number }
 }
 
 /** The nodes that may be running: they have neither stopped nor been fenced by an adopter. */
@@ -27,7 +28,7 @@ export async function liveOwners({ replicaStreams }: OwnersContext): Promise<Own
  * count as load. This node would otherwise choose further shards, and create streams that stay empty.
  */
 export async function placement(
-  { catalog, random, replicaStreams }: OwnersContext,
+  { catalog, random, replicaStreams, shards }: OwnersContext,
   newTopic?: TopicName,
 ): Promise<Placement> {
   const owners = await allOwners(replicaStreams)
@@ -40,5 +41,9 @@ export async function placement(
   // Random, because the shards may still hold logs of this topic that a restored catalog does not know.
   const spareNodeId = spare[Math.floor(random() * spare.length)] ?? 0
   const others = catalog.entries.filter(({ name }) => name !== newTopic)
-  return { spareNodeId, usedShards: usedShards(others) }
+  return {
+    spareNodeId,
+    usedShards: usedShards(others),
+    homeShard: newTopic && shards.homeFor(newTopic),
+  }
 }

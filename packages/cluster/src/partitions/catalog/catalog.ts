@@ -56,6 +56,7 @@ export class Catalog<E extends Entry = TopicEntry> {
   readonly #logger: Logger
   readonly #kind: EntryKind<E>
   readonly #known = new Map<string, Known<E>>()
+  #entries: readonly E[] | undefined
   /** The revisions of entries that the store has in an older version. */
   readonly #outdated = new Map<string, number>()
   /** The value at {@link position}. */
@@ -83,8 +84,9 @@ export class Catalog<E extends Entry = TopicEntry> {
     return this.#known.get(name)?.revision ?? 0
   }
 
-  get entries(): E[] {
-    return Array.from(this.#known.values(), ({ entry }) => entry)
+  /** The same array until an entry changes, so that what is derived from it can be cached. */
+  get entries(): readonly E[] {
+    return (this.#entries ??= Array.from(this.#known.values(), ({ entry }) => entry))
   }
 
   /** Reads everything that was written before this call. @throws without a response. */
@@ -116,20 +118,28 @@ export class Catalog<E extends Entry = TopicEntry> {
   async #read(): Promise<void> {
     const firstFrom = (revision: number): Promise<StoredValue | undefined> =>
       within(this.#clock, REQUEST_MS, this.#store.firstFrom(revision))
-    if (this.#last !== undefined) {
+    const { position } = this
+    const last = this.#last
+    if (last !== undefined) {
       // The newest value is only ever replaced by a later one, unless the store was deleted or restored from a backup.
-      const found = await firstFrom(this.position)
-      const isIntact = found && (found.revision > this.position || found.value.equals(this.#last))
-      if (isIntact !== true) this.#startOver()
+      const found = await firstFrom(position)
+      if (found && (found.revision > position || found.value.equals(last))) this.#advance(found)
+      else this.#startOver()
     }
     for (;;) {
       const found = await firstFrom(this.position + 1)
       if (found === undefined) break
-      this.#take(found)
-      this.position = found.revision
-      this.#last = found.value
+      this.#advance(found)
     }
     await this.#restoreLost()
+  }
+
+  /** @param next the store has nothing between {@link position} and it. */
+  #advance(next: StoredValue): void {
+    if (next.revision <= this.position) return
+    this.#take(next)
+    this.position = next.revision
+    this.#last = next.value
   }
 
   #startOver(): void {
@@ -165,6 +175,7 @@ export class Catalog<E extends Entry = TopicEntry> {
       return
     }
     this.#known.set(entry.name, { entry, revision })
+    this.#entries = undefined
     this.onChange(entry)
   }
 
@@ -226,10 +237,13 @@ export class Catalog<E extends Entry = TopicEntry> {
       const isFirst = !this.#writing.has(text)
       this.#writing.add(text)
       const put = this.#put(entry, this.revisionOf(name))
-      if ((await put.finally(() => isFirst && this.#writing.delete(text))) === undefined) {
+      const revision = await put.finally(() => isFirst && this.#writing.delete(text))
+      if (revision === undefined) {
         if (isFirst) tried.add(text)
         continue
       }
+      // Nobody else has written meanwhile, so there is nothing to read.
+      if (revision === this.position + 1) this.#advance({ revision, value: Buffer.from(text) })
       while ((this.get(name)?.version ?? 0) < entry.version && conflicts++ < MAX_CONFLICTS) {
         await this.refresh()
       }

@@ -239,6 +239,8 @@ export interface Placement {
   readonly spareNodeId: number
   /** The shard of each partition in the cluster. */
   readonly usedShards: readonly number[]
+  /** The shard of a new topic's partition, if that is its only one. */
+  readonly homeShard?: number | undefined
   /** A shard that gets a partition however many it has. */
   readonly requiredShard?: number | undefined
   /** Set while NATS creates no streams: the shards that have one. They go before all others. */
@@ -314,13 +316,15 @@ function atLeast(
 
 /** The shards that a topic needs besides its existing ones, in order to have `count` partitions. */
 export function furtherShards(
-  { usedShards, requiredShard, createdShards = [] }: Placement,
+  { usedShards, homeShard, requiredShard, createdShards = [] }: Placement,
   count: number,
   existing: readonly Pick<Partition, 'shard'>[],
 ): number[] {
   const isCreated = (shard: number): number => Number(createdShards.includes(shard))
+  const preferred = requiredShard ?? (count === 1 ? homeShard : undefined)
+  const loads = Map.groupBy(usedShards, (shard) => shard)
   const load = (shard: number): number =>
-    shard === requiredShard ? -1 : usedShards.filter((used) => used === shard).length
+    shard === preferred ? -1 : (loads.get(shard)?.length ?? 0)
   return Array.from({ length: MAX_PARTITIONS }, (_, shard) => shard)
     .filter((shard) => !existing.some((one) => one.shard === shard))
     .toSorted((a, b) => isCreated(b) - isCreated(a) || load(a) - load(b))

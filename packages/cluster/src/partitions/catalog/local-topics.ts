@@ -24,6 +24,9 @@ import type { LocalChannel, Partitioning } from './changes.ts'
 import { channelIn, type TopicEntry } from './entry.ts'
 import type { RestoredNode } from './restored-node.ts'
 
+/** How long the creation of missing topics may block the event loop. Each takes several syncs. */
+const CREATION_SLICE_MS = 200
+
 export interface LocalTopicsHost {
   /** Undefined unless the topic is partitioned. */
   routerOf(entry: TopicEntry): TopicRouter | undefined
@@ -45,6 +48,7 @@ export class LocalTopics implements CatalogHooks {
   readonly #catalog: Catalog
   readonly #restored: RestoredNode
   readonly #host: LocalTopicsHost
+  #isCreationDue = false
 
   constructor(broker: Broker, catalog: Catalog, restored: RestoredNode, host: LocalTopicsHost) {
     this.#restored = restored
@@ -125,9 +129,26 @@ export class LocalTopics implements CatalogHooks {
 
   /** Consumers find a node by its topics, so every node must have the partitioned ones. */
   createPartitioned(): void {
+    const broker = this.#broker
+    if (this.#isCreationDue || broker.isStopping) return
+    const { size } = broker
+    const endMs = broker.clock.now() + CREATION_SLICE_MS
     for (const entry of this.#catalog.entries) {
-      if (entry.layout !== undefined && !this.#broker.find(entry.name)) this.#create(entry)
+      if (entry.layout === undefined || broker.find(entry.name) !== undefined) continue
+      this.#create(entry)
+      if (broker.clock.now() < endMs) continue
+      // Topics that cannot be created are left to the next tick.
+      if (broker.size > size) this.#continueCreating()
+      return
     }
+  }
+
+  #continueCreating(): void {
+    this.#isCreationDue = true
+    this.#broker.clock.soon(() => {
+      this.#isCreationDue = false
+      this.createPartitioned()
+    })
   }
 
   /** The channels that a partitioned topic has only here, from before it was partitioned. */
@@ -156,7 +177,10 @@ function durableChannels(
   { channels, settings }: Topic,
   isWanted: (name: string) => boolean = () => true,
 ): LocalChannel[] {
-  return [...channels.values()]
-    .filter(({ name, isEphemeral }) => !isEphemeral && isWanted(name))
-    .map(({ name, isPaused }) => ({ name, isPaused, settings: settings.view(name).own }))
+  const found: LocalChannel[] = []
+  for (const { name, isEphemeral, isPaused } of channels.values()) {
+    if (!isEphemeral && isWanted(name))
+      found.push({ name, isPaused, settings: settings.view(name).own })
+  }
+  return found
 }

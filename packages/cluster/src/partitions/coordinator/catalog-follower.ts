@@ -1,6 +1,6 @@
 import { retryForever } from '../../replication/retry.ts'
 import { addLocalChannel, beginChange } from '../catalog/changes.ts'
-import type { TopicEntry } from '../catalog/entry.ts'
+import { partitionsInUse, type TopicEntry } from '../catalog/entry.ts'
 import { shareQueues } from '../catalog/joining.ts'
 import { isRestoredSince } from '../catalog/restored-losses.ts'
 import { shareMissedValues } from '../catalog/returning.ts'
@@ -14,23 +14,24 @@ export class CatalogFollower {
   readonly #context: CoordinatorContext
   readonly #components: Components
   readonly #routing: Routing
-  readonly #onNewLayout: () => void
+  readonly #onNewShard: () => void
   /** Whether the own replica stream has yet to record a change to a partitioned topic. */
   #isUnrecorded = false
   #isFollowingUp = false
   #isAnnouncementDue = false
-  #hasNewLayout = false
+  /** Whether a new layout names a shard without a leader. */
+  #needsLeader = false
 
   constructor(
     context: CoordinatorContext,
     components: Components,
     routing: Routing,
-    onNewLayout: () => void,
+    onNewShard: () => void,
   ) {
     this.#context = context
     this.#components = components
     this.#routing = routing
-    this.#onNewLayout = onNewLayout
+    this.#onNewShard = onNewShard
   }
 
   /** Must finish before the replicated topics are opened. @throws the abort reason. */
@@ -62,9 +63,10 @@ export class CatalogFollower {
 
   /** Applies what has been read, and from then on every change. */
   start(): void {
-    const { catalog } = this.#components
+    const { catalog, topics } = this.#components
     catalog.onChange = (entry) => this.#entryChanged(entry, true)
     for (const entry of catalog.entries) this.#entryChanged(entry, false)
+    topics.createPartitioned()
   }
 
   /** Other nodes' announcements trigger this, and a poll covers lost ones. */
@@ -83,7 +85,7 @@ export class CatalogFollower {
 
   /** @param isNew false for what the catalog had when this node started. */
   #entryChanged(entry: TopicEntry, isNew: boolean): void {
-    const { backlogs, conversions, departure, operations, shards, topics } = this.#components
+    const { backlogs, conversions, departure, operations, peers, shards, topics } = this.#components
     departure.entryChanged(entry, isNew)
     operations.resizer.entryChanged(entry)
     const isNewLayout =
@@ -95,13 +97,16 @@ export class CatalogFollower {
     try {
       this.#routing.routerOf(entry)
       const hasSwitched = conversions.entryChanged(entry)
-      topics.entryChanged(entry)
+      // A new node may lack a thousand topics, which `start` creates in slices.
+      const isLeft = !isNew && entry.layout !== undefined && !this.#context.broker.find(entry.name)
+      if (!isLeft) topics.entryChanged(entry)
       // The copies of dead letters and records have no entry of their own.
       if (hasSwitched) for (const led of shards.led.values()) led.updateAll()
     } catch (error) {
       this.#context.broker.onDefect(error)
     }
-    this.#hasNewLayout ||= isNewLayout
+    this.#needsLeader ||=
+      isNewLayout && partitionsInUse(entry.layout).some(({ shard }) => !peers.leaderOf(shard))
     this.#announceSoon()
   }
 
@@ -114,11 +119,11 @@ export class CatalogFollower {
     this.#isAnnouncementDue = true
     const { peers, signal } = this.#components
     this.#context.broker.clock.soon(() => {
-      const hasNewLayout = this.#hasNewLayout
-      this.#isAnnouncementDue = this.#hasNewLayout = false
+      const needsLeader = this.#needsLeader
+      this.#isAnnouncementDue = this.#needsLeader = false
       if (signal.aborted) return
       peers.announce()
-      if (hasNewLayout && peers.others.length > 0) this.#onNewLayout()
+      if (needsLeader && peers.others.length > 0) this.#onNewShard()
       else void this.followUp()
     })
   }

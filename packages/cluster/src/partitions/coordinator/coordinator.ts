@@ -8,9 +8,9 @@ import { COPIES_FOLDER } from '../../replication/term/kept-copy.ts'
 import { RouteCalls } from '../calls/route-calls.ts'
 import { Catalog } from '../catalog/catalog.ts'
 import { migratingTopics } from '../catalog/migrating.ts'
-import { usedShards } from '../catalog/entry.ts'
 import { LocalTopics } from '../catalog/local-topics.ts'
 import { RestoredNode } from '../catalog/restored-node.ts'
+import { ShardUse } from '../catalog/shard-use.ts'
 import { Departure } from '../departure.ts'
 import { DirectLinks } from '../direct/direct-links.ts'
 import { IdLocks } from '../shards/id-locks.ts'
@@ -236,7 +236,7 @@ export class Coordinator {
 
   /** Whether every shard in use has a leader that this node reaches. */
   get reachesAllShards(): boolean {
-    return usedShards(this.catalog.entries).every((shard) => this.#components.remote.reaches(shard))
+    return this.reach.lacking.length === 0
   }
 
   get transport(): ClusterTransport {
@@ -263,9 +263,9 @@ export class Coordinator {
   }
 
   get reach(): Reach {
-    const used = new Set(usedShards(this.catalog.entries))
+    const { shards } = ShardUse.of(this.catalog.entries)
     return {
-      lacking: [...used].filter((shard) => !this.#components.remote.reaches(shard)),
+      lacking: shards.filter((shard) => !this.#components.remote.reaches(shard)),
       hasQuorum: this.#context.own.term?.writer.isWaitingLong === false,
     }
   }

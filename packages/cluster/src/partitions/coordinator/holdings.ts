@@ -2,6 +2,7 @@ import { isKeptTopic } from '@tsq/broker'
 
 import type { KnownOwner, ReplicationView } from '../../replication/stats.ts'
 import { allPartitions } from '../catalog/entry.ts'
+import { ShardUse } from '../catalog/shard-use.ts'
 import type { Holdings } from '../calls/coverage.ts'
 import type { Coordinator } from './coordinator.ts'
 
@@ -40,11 +41,7 @@ export function holdingsOf(
     shards: led.map(({ shard, term }) => [shard, term]),
     streams: served.map(({ streamName }) => streamName),
     neededShards: isInAnyShard
-      ? [
-          ...new Set(
-            catalog.entries.flatMap((one) => allPartitions(one.layout).map(({ shard }) => shard)),
-          ),
-        ]
+      ? [...ShardUse.of(catalog.entries).topics.keys()]
       : allPartitions(layout).map(({ shard }) => shard),
     neededStreams: layout === undefined ? streams : withMessages(streams, outside),
     isRestoring: layout?.isRestoring === true,

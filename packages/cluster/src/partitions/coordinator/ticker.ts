@@ -1,7 +1,7 @@
 import { POLL_MS } from '../../detection/times.ts'
 import { pause } from '../../replication/retry.ts'
-import { usedShards } from '../catalog/entry.ts'
 import { LostChanges } from '../catalog/lost-changes.ts'
+import { ShardUse } from '../catalog/shard-use.ts'
 import type { CatalogFollower } from './catalog-follower.ts'
 import type { Components, CoordinatorContext } from './context.ts'
 import type { Routing } from './routing.ts'
@@ -89,16 +89,13 @@ export class Ticker {
     operations.resizer.resumeAbandoned()
     operations.numberKeys.tick()
     this.#routing.expireProbes()
-    const used = [...usedShards(catalog.entries), ...this.#otherShards]
+    const used = [...ShardUse.of(catalog.entries).shards, ...this.#otherShards]
     shards.poll(used).catch((error: unknown) => this.#context.broker.onDefect(error))
     void this.#follower.followUp()
   }
 
   #reportBacklogs(): void {
     const { backlogs, shards } = this.#components
-    for (const [shard, led] of shards.led) {
-      const parts = [...this.#routing.routers.keys()].flatMap((name) => led.find(name) ?? [])
-      backlogs.report(shard, parts)
-    }
+    for (const led of shards.led.values()) backlogs.report(led)
   }
 }

@@ -169,6 +169,7 @@ export class Router implements TopicRouter, Routes {
    * `shards`.
    */
   probeOnly(counts: readonly string[], shards: readonly number[]): void {
+    if (this.#moved.length === 0 && this.#former.length === 0) return
     this.#moved = this.#moved.filter((shard) => shards.includes(shard))
     this.#probed = this.#former.filter(({ count }) => counts.includes(count))
   }

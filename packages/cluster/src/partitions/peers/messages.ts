@@ -152,9 +152,12 @@ export const BACKLOG = json.object<Backlog>({
 export interface BacklogReport {
   readonly node: string
   readonly backlogs: readonly Backlog[]
+  /** A shard whose partitions have no backlog unless they are listed. */
+  readonly completeFor?: number | undefined
 }
 
 export const BACKLOG_REPORT = json.object<BacklogReport>({
   node: ['node', json.string],
   backlogs: ['backlogs', json.array(BACKLOG)],
+  completeFor: ['completeFor', json.optional(json.number)],
 })

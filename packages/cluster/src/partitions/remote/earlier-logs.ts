@@ -25,9 +25,9 @@ export class EarlierLogs {
 
   /** Those that have messages of a partitioned topic. Undefined if there are none. */
   get announced(): number[] | undefined {
-    const partitioned = this.#catalog.entries.filter(({ layout }) => layout !== undefined)
+    const { entries } = this.#catalog
     const logs = [OWN, ...this.#adopted.map((one) => this.#numberOf(one))].filter((log) =>
-      partitioned.some(({ name }) => hasMessages(this.find(log, name))),
+      entries.some(({ name, layout }) => layout !== undefined && hasMessages(this.find(log, name))),
     )
     return logs.length > 0 ? logs : undefined
   }
@@ -64,6 +64,8 @@ export class EarlierLogs {
 export function hasMessages(part: TopicPart | undefined): boolean {
   if (part === undefined) return false
   if ((part.schedules?.count ?? 0) > 0) return true
+  // Each announcement asks this of every topic, and nearly all such logs are empty.
+  if (part.log.countBetween(part.log.firstSequence, part.endSequence) === 0) return false
   if (part.stats().depth > 0 || part.cleaner.retains(0, part.log.committedSequence)) return true
   return part.channels.values().some(({ pendingCount }) => pendingCount > 0)
 }

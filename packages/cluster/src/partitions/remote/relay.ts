@@ -43,7 +43,7 @@ export class Relay {
     const wanted = new Set<RemotePartition>()
     for (const { name, layout } of catalog.entries) {
       const topic = layout && broker.find(name)
-      if (topic === undefined) continue
+      if (topic === undefined || !hasSubscribers(topic)) continue
       this.#closeAtGaps(topic)
       const consumed = [...topic.channels.values()].filter((one) => one.subscribers.length > 0)
       for (const partition of this.#partitionsOf(topic, consumed)) wanted.add(partition)
@@ -132,6 +132,11 @@ export class Relay {
     this.#byWatch.set(watch, partition)
     return partition
   }
+}
+
+function hasSubscribers({ channels }: Topic): boolean {
+  for (const { subscribers } of channels.values()) if (subscribers.length > 0) return true
+  return false
 }
 
 function gaplessOf({ isEphemeral, subscribers }: Channel): Subscriber[] {

@@ -1,7 +1,8 @@
 import { TimeSlicer } from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
-import { usedShards } from '../catalog/entry.ts'
+import { ShardUse } from '../catalog/shard-use.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { claimStream } from '../../replication/term/claim.ts'
 import { refusalOfSeek } from '../catalog/seek.ts'
@@ -15,6 +16,7 @@ import {
   type Take,
   TOPIC_NAMES,
 } from '../peers/messages.ts'
+import { HomeShards } from '../home-shards.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { ShardStatus, StandbyStatus } from '../peers/status.ts'
 import type { Requests } from '../peers/requests.ts'
@@ -55,6 +57,7 @@ export class Shards implements VacanciesHost {
   leaseInFlight: MovesHost['leaseInFlight'] = () => undefined
   readonly #context: ShardContext
   readonly #peers: Peers
+  readonly #homes: HomeShards
   readonly #vacancies: Vacancies
   readonly #standbys: Standbys
   readonly #readAhead: ReadAhead
@@ -81,6 +84,7 @@ export class Shards implements VacanciesHost {
     const context = { ...given, disk, openings, files: disk.files, table: this.#table, instanceOf }
     this.#context = context
     this.#peers = peers
+    this.#homes = new HomeShards(given.catalog)
     this.#moves = new Moves(context, peers, requests, this)
     this.#vacancies = new Vacancies(context, peers, this)
     this.#standbys = new Standbys(context, peers, requests)
@@ -148,6 +152,11 @@ export class Shards implements VacanciesHost {
    */
   prioritize(topic: string, waiter: Waiter): void {
     for (const led of this.led.values()) led.prioritize(topic, waiter)
+  }
+
+  /** The shard for a topic that is about to get a single partition. */
+  homeFor(topic: TopicName): number {
+    return this.#homes.choose(topic, this.#peers.all.length)
   }
 
   #leading(shard: number): ShardLeader {
@@ -269,7 +278,7 @@ export class Shards implements VacanciesHost {
   // ---- Claiming -------------------------------------------------------------------------------------------------
 
   /**
-   * Runs once a second, and when a topic is partitioned.
+   * Runs once a second, and when a topic gets a partition in a shard without a leader.
    *
    * @param used the shards that have partitions.
    */
@@ -343,7 +352,7 @@ export class Shards implements VacanciesHost {
    * it does not.
    */
   get servedTerms(): { shard: number; term: number }[] {
-    const all = new Set([...usedShards(this.#context.catalog.entries), ...this.#listed])
+    const all = new Set([...ShardUse.of(this.#context.catalog.entries).shards, ...this.#listed])
     return Array.from(all, (shard) => {
       const led = this.led.get(shard)
       return { shard, term: led?.isServing === true && led.stall === undefined ? led.term : 0 }
@@ -352,8 +361,7 @@ export class Shards implements VacanciesHost {
 
   /** The shards with partitions that no node has opened, so that nobody counts their messages. */
   get unserved(): number[] {
-    const used = new Set(usedShards(this.#context.catalog.entries))
-    return [...used].filter((shard) => {
+    return ShardUse.of(this.#context.catalog.entries).shards.filter((shard) => {
       const led = this.led.get(shard)
       if (led !== undefined) return !led.isOpen
       const leader = this.#peers.leaderOf(shard)

@@ -14,7 +14,7 @@ export class BrokerSource implements ReplicationSource {
   }
 
   *topics(): Iterable<SourceTopic> {
-    for (const topic of this.#list()) if (topic.isReplicated) yield sourceTopic(topic)
+    for (const topic of this.#list()) if (topic.isReplicated) yield new SourcePart(topic)
   }
 
   find(epoch: number): SourceTopic | undefined {
@@ -24,41 +24,67 @@ export class BrokerSource implements ReplicationSource {
       this.#byEpoch = new Map(replicated.map((each) => [each.epoch, each]))
       topic = this.#byEpoch.get(epoch)
     }
-    return topic && sourceTopic(topic)
+    return topic && new SourcePart(topic)
   }
 }
 
-function sourceTopic(topic: TopicPart): SourceTopic {
-  return {
-    epoch: topic.epoch,
-    name: topic.name,
-    get channels() {
-      return [...topic.channels.keys()].filter((name) => !isEphemeralName(name))
-    },
-    end: topic.log.committedSequence,
-    get holes() {
-      return topic.log.holes.ranges()
-    },
-    get unsyncedSinceMs() {
-      return topic.log.unsyncedSinceMs((from, to) => topic.hasPending(from, to))
-    },
-    hasPending: (from, to) => topic.hasPending(from, to),
-    get pendingFrom() {
-      return topic.cleaner.pendingFrom
-    },
-    count: (from, to) => topic.log.countBetween(from, to),
-    state: () => topic.saver.encodedState(),
-    settings: () => (topic.settings.hasOverrides ? topic.settings.encode() : undefined),
-    checkpoint: (name) => checkpointOf(topic, name as ChannelName),
-    bytes: (from, to) => topic.log.diskBytesBetween(from, to),
-    batches: (from, to) => batchesBetween(topic.log, from, to),
-  }
-}
+/** A class, because an object literal with getters is slow to create, and compaction makes one for each topic in each purge range. */
+class SourcePart implements SourceTopic {
+  readonly epoch: number
+  readonly name: string
+  readonly end: number
+  readonly #part: TopicPart
 
-function* checkpointOf(
-  topic: TopicPart,
-  name: ChannelName,
-): Steps<readonly Uint8Array[] | undefined> {
-  const channel = topic.channels.get(name)
-  return channel && (yield* encodeForReplica(channel))
+  constructor(part: TopicPart) {
+    this.epoch = part.epoch
+    this.name = part.name
+    this.end = part.log.committedSequence
+    this.#part = part
+  }
+
+  get channels(): string[] {
+    return [...this.#part.channels.keys()].filter((name) => !isEphemeralName(name))
+  }
+
+  get holes(): SourceTopic['holes'] {
+    return this.#part.log.holes.ranges()
+  }
+
+  get unsyncedSinceMs(): number {
+    return this.#part.log.unsyncedSinceMs((from, to) => this.hasPending(from, to))
+  }
+
+  get pendingFrom(): number {
+    return this.#part.cleaner.pendingFrom
+  }
+
+  hasPending(from: number, to: number): boolean {
+    return this.#part.hasPending(from, to)
+  }
+
+  count(from: number, to: number): number {
+    return this.#part.log.countBetween(from, to)
+  }
+
+  state(): Buffer {
+    return this.#part.saver.encodedState()
+  }
+
+  settings(): Buffer | undefined {
+    const { settings } = this.#part
+    return settings.hasOverrides ? settings.encode() : undefined
+  }
+
+  *checkpoint(name: string): Steps<readonly Uint8Array[] | undefined> {
+    const channel = this.#part.channels.get(name as ChannelName)
+    return channel && (yield* encodeForReplica(channel))
+  }
+
+  bytes(from: number, to: number): number {
+    return this.#part.log.diskBytesBetween(from, to)
+  }
+
+  batches(from: number, to: number): ReturnType<SourceTopic['batches']> {
+    return batchesBetween(this.#part.log, from, to)
+  }
 }

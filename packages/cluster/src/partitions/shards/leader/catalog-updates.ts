@@ -5,6 +5,7 @@ import type { StreamTerm } from '../../../replication/term/stream-term.ts'
 import { NotDelivered } from '../../../replication/transport.ts'
 import { ALWAYS, applyEntry, IF_EMPTY, isDeleted, NEVER } from '../../catalog/apply.ts'
 import { hasHadLog, outcomeOf, partitionsInUse } from '../../catalog/entry.ts'
+import { ShardUse } from '../../catalog/shard-use.ts'
 import type { Target } from '../../peers/messages.ts'
 import type { ShardContext } from '../context.ts'
 import type { Mandate } from './mandate.ts'
@@ -44,8 +45,10 @@ export class CatalogUpdates {
 
   updateAll(): void {
     if (!this.#logs.takesPublishes) return
-    const partitioned = this.#context.catalog.entries.filter(({ layout }) => layout !== undefined)
-    for (const { name } of [...this.#logs.topics!.parts, ...partitioned]) this.update(name)
+    const topics = this.#logs.topics!
+    for (const { name } of topics.parts) this.update(name)
+    const placed = ShardUse.of(this.#context.catalog.entries).topics.get(this.#leader.shard) ?? []
+    for (const name of placed) if (topics.find(name) === undefined) this.update(name)
   }
 
   /**
