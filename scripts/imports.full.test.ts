@@ -356,6 +356,7 @@ const CLUSTER_ORDERS = {
     'catalog',
     'owners.ts',
     'peers',
+    'fixed-keys.ts',
     'reach.ts',
     'reach-probe.ts',
     'direct',

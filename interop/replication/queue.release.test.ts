@@ -87,7 +87,11 @@ test('ids and order hold across the cluster, through the loss of a node', async 
   assert.equal((await admin.topicSettings('mail')).nodes[0]!.settings['partitions'], '6')
 
   await using reordered = open('mail', { orderBy: 'key' })
-  await assert.rejects(reordered.ready(), /was partitioned with order_by=off/)
+  await reordered.ready()
+  assert.equal(
+    (await admin.channelSettings('mail', 'workers')).nodes[0]!.settings['order_by'],
+    'key',
+  )
   await using producer = new Producer({
     nsqd: third.tcpAddress,
     authSecret: SECRET,

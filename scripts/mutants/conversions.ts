@@ -38,6 +38,6 @@ export const CONVERSION_MUTANTS: readonly Mutant[] = [
     file: 'cluster/dist/src/partitions/catalog/changes.js',
     text: 'isImplied: true',
     replacement: 'isImplied: undefined',
-    caughtBy: 'packages/nsqd/test/cluster/growing/order.full.test.ts',
+    caughtBy: 'packages/nsqd/test/cluster/keys/channel-orders.full.test.ts',
   },
 ]

@@ -1,4 +1,4 @@
-// A grown topic whose order came from one channel. Of the two others, partitioning has turned the
+// A topic whose order came from one channel. Of the two others, partitioning has turned the
 // order off for `audit`, and an operator for `archive`. Only the catalog tells them apart.
 
 import assert from 'node:assert/strict'
@@ -9,8 +9,9 @@ import { type DaemonProcess, NatsCluster } from '@tsq/testing'
 import { loadStreams, saveStreams, streamsContain } from '../nats-streams.ts'
 import { untilLeading } from '../partitions.ts'
 import { createChannel, getJson, setSettings, THIS_CHECKOUT } from '../scenario.ts'
-import { addJobs, assertJobs, growTopic, startNode } from './grown.ts'
+import { addJobs, assertJobs, startNode } from './grown.ts'
 import { billingOf } from './http-consumer.ts'
+import { TRACKED } from './leases.ts'
 
 const TOPIC = 'ordered'
 const OTHER_CHANNELS = ['audit', 'archive']
@@ -30,11 +31,12 @@ export async function writeImpliedSettings(
 ): Promise<void> {
   await using nats = await NatsCluster.start(natsServer)
   await using nsqd = await startNode(release, folder, nats, 1)
-  await addJobs(nsqd, TOPIC)
-  for (const channel of OTHER_CHANNELS) await createChannel(nsqd, TOPIC, channel)
+  for (const channel of ['billing', ...OTHER_CHANNELS]) await createChannel(nsqd, TOPIC, channel)
   await setSettings(nsqd, billingOf(TOPIC), { order_by: 'key' })
   await setSettings(nsqd, `topic=${TOPIC}&channel=archive`, { order_by: 'off' })
-  await growTopic(nsqd, TOPIC)
+  for (const partitions of [2, 1])
+    await setSettings(nsqd, `topic=${TOPIC}`, { ...TRACKED, partitions })
+  await addJobs(nsqd, TOPIC)
   await nsqd.stop()
   const file = path.join(folder, 'streams.json')
   await saveStreams(nats, file)

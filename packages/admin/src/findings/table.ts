@@ -523,7 +523,7 @@ export const FINDINGS = {
       absent:
         'Point it at a string or number that the JSON bodies have, or turn it off: tsq {kind} set {target} {setting}=off',
       partitioned:
-        'A partitioned topic cannot change {setting}. Make the producers send that field, or move them to a new topic with {other}',
+        'Several partitions fix {setting}. Make the producers send that field, or go back to one partition: tsq topic set {topic} partitions=1 {setting}={pointer}',
     },
   },
   FILTER_FIELD_MISSING: {

@@ -24,6 +24,11 @@ interface Rule {
   readonly warnings: readonly string[]
 }
 
+/** False for a topic with several partitions, because the files of their leaders may differ. Allocates nothing. */
+export function followsRules(ofTopic: SettingOverrides): boolean {
+  return Number(ofTopic['partitions'] ?? 0) <= 1
+}
+
 /** The topic settings from the configuration file. */
 export class TopicRules {
   readonly limits: SettingLimits
@@ -54,6 +59,11 @@ export class TopicRules {
     if (this.#migrate === undefined) return {}
     const configured = ofTopic['partitions'] ? {} : this.#merged(topic)
     return this.#migrate({ name, own, ofTopic, configured })
+  }
+
+  /** The values that the file gives a topic with these overrides. */
+  configured(topic: string, ofTopic: SettingOverrides): SettingOverrides {
+    return followsRules(ofTopic) ? this.#merged(topic) : {}
   }
 
   #merged(topic: string): SettingOverrides {

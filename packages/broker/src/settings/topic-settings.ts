@@ -15,7 +15,7 @@ import {
   splitDeclared,
 } from './declared.ts'
 import type { RawValue } from './values/kinds.ts'
-import type { TopicRules } from './rules.ts'
+import { followsRules, type TopicRules } from './rules.ts'
 import {
   mergeOverrides,
   CHANNEL_SETTINGS,
@@ -192,8 +192,7 @@ export class TopicSettings {
   }
 
   #layersOf(channel: string | undefined, own = this.#ownOf(channel)): readonly Layer[] {
-    // Configuration files may differ between the nodes that serve a partitioned topic.
-    const rules = this.isPartitioned ? [] : this.#layers
+    const rules = followsRules(this.#topic) ? this.#layers : []
     const layers = [...rules, { from: 'the topic', overrides: this.#topic }]
     if (channel !== undefined) layers.push({ from: 'the channel', overrides: own })
     // Declared values yield to an operator's on any level.
@@ -252,7 +251,7 @@ export class TopicSettings {
    */
   get takesKeys(): boolean {
     if (this.isDamaged || takesKeysIn(this.#topic)) return true
-    if (!this.isPartitioned)
+    if (followsRules(this.#topic))
       for (const { overrides } of this.#layers) if (takesKeysIn(overrides)) return true
     for (const overrides of this.#channels.values()) if (takesKeysIn(overrides)) return true
     return false
@@ -271,7 +270,7 @@ export class TopicSettings {
 
   /** The value from the configuration file, even if an override hides it. */
   configured(name: string): RawValue | undefined {
-    return this.isPartitioned ? undefined : merge(this.#layers)[name]
+    return followsRules(this.#topic) ? merge(this.#layers)[name] : undefined
   }
 
   /**

@@ -71,7 +71,8 @@ export function beginRestore(
   entry.restore = { ...entry.restore, countSince: countSince(saved) }
   // These prefixes are for the empty logs that leaders create until the restored ones replace them.
   const renew = (one: Partition): Partition => ({ ...one, idPrefix: newIdPrefix() })
-  const { partitions, retired, formerCounts, joinsNumbers, hadSplitNumbers } = saved.layout
+  const { partitions, retired, formerCounts, joinsNumbers, hadSplitNumbers, rekeyedAt } =
+    saved.layout
   entry.layout = {
     generation: version,
     partitions: partitions.map(renew),
@@ -79,6 +80,7 @@ export function beginRestore(
     formerCounts,
     ...(joinsNumbers && { joinsNumbers }),
     ...(hadSplitNumbers && { hadSplitNumbers }),
+    ...(rekeyedAt !== undefined && { rekeyedAt }),
     isRestoring: true,
   }
   entry.partitionCount = Math.max(entry.partitionCount, saved.partitionCount)

@@ -7,6 +7,7 @@ import {
   beginChange,
   type Change,
   checkChannelOrders,
+  checkKeys,
   partition,
   type Partitioning,
 } from './catalog/changes.ts'
@@ -26,6 +27,7 @@ import { type Growth, growthOf } from './conversion/growth.ts'
 import { shareTopic } from './conversion/sharing.ts'
 import { Deadline } from './deadline.ts'
 import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
+import { fixesKeys, untilUpgraded } from './fixed-keys.ts'
 import { NumberKeysMigration } from './migrations/number-keys.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
@@ -100,19 +102,27 @@ export class Operations {
     const values = change.kind === 'set' ? change.values : {}
     let before = catalog.get(name)?.layout
     let prepared: Prepared | undefined
+    let { ifVersion } = options
     if (before === undefined && values['partitions']) {
       checkPartitionable(name)
-      const { ifVersion, isStrict = false, warn = ignore } = options
+      const { isStrict = false, warn = ignore } = options
       const request = { values, maxPauseMs, requestId, ifVersion, isStrict, warn }
       prepared = await prepareFirstPartitions(this.#context, this.#converter, name, request)
+      ifVersion = prepared.ifVersion
       before = catalog.get(name)?.layout
+    } else if (before !== undefined) {
+      this.#checkForOlderNodes(catalog.get(name)!, change)
     }
     const isPartitioning = before === undefined && Boolean(values['partitions'])
     // A conversion may have settled for one partition, and the same request must not undo that.
     if (before && !prepared && values['partitions'] && !hasApplied(catalog.get(name)!, requestId)) {
       const isOther =
         values['partitions'] !== before.partitions.length || before.resize !== undefined
-      if (isOther) await this.resizer.resize(name, values, maxPauseMs, requestId)
+      if (isOther) {
+        if (catalog.get(name)!.version > (ifVersion ?? Infinity)) throw new ChangeOutdated()
+        await this.resizer.resize(name, values, maxPauseMs, requestId)
+        ifVersion = undefined
+      }
     }
     const limitMs = before === undefined && !isPartitioning ? WRITE_MS : quorumTimeoutMs
     const deadline = new Deadline(clock, limitMs, signal)
@@ -128,7 +138,7 @@ export class Operations {
     const write = async (): Promise<void> => {
       const plan = isPartitioning ? await this.#plan(name, values, prepared!) : undefined
       await catalog.update(name, (entry) => {
-        const isOutdated = entry.version > ((prepared ?? options).ifVersion ?? Infinity)
+        const isOutdated = entry.version > (ifVersion ?? Infinity)
         if (!beginChange(entry, clock.wallMs(), requestId)) return addChannels(entry)
         if (isOutdated) throw new ChangeOutdated()
         checkCount(entry, values)
@@ -191,10 +201,22 @@ export class Operations {
    * @throws {ChangeRefused}
    */
   checkSettings(name: TopicName, values: Partitioning['values']): void {
-    const { catalog, topics } = this.#context
-    if (!values['partitions'] || catalog.get(name)?.layout !== undefined) return
-    const { settings, channels } = topics.describe(name)
+    if (!this.fixesKeys(Number(values['partitions']))) return
+    const { settings, channels } = this.#context.topics.describe(name)
     checkChannelOrders({ ...settings, ...values }, channels)
+  }
+
+  /** Whether this many partitions fix a topic's `order_by` and `dedupe_by`, and forbid a channel an order of its own. */
+  fixesKeys(count: number): boolean {
+    return fixesKeys(this.#context.peers, count)
+  }
+
+  /** @throws {ChangeRefused} if the change needs one partition's freedom of keys, which a running node does not know of. */
+  #checkForOlderNodes(entry: TopicEntry, change: Change): void {
+    if (!this.fixesKeys(1) || (change.kind !== 'set' && change.kind !== 'create')) return
+    const when = untilUpgraded(this.#context.peers)
+    if (change.kind === 'set') checkKeys(entry, change.values, change.channel, when)
+    for (const [channel, values] of change.initial ?? []) checkKeys(entry, values, channel, when)
   }
 
   /** Whether the change moves a channel that has a `max_depth`. */
@@ -242,9 +264,10 @@ export class Operations {
     values: Partitioning['values'],
     { local, outside }: Prepared,
   ): Promise<Partitioning> {
+    const count = Number(values['partitions'])
+    if (this.fixesKeys(count)) checkChannelOrders({ ...local.settings, ...values }, local.channels)
     const requiredShard = (await this.#mayHaveScheduleLog(name)) ? SCHEDULES_SHARD : undefined
     const placed = await placement(this.#context, name)
-    const count = Number(values['partitions'])
     const prepared = await withStreams(this.#context, { ...placed, requiredShard }, count)
     return { ...prepared, values, local, outside }
   }

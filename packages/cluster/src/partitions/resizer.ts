@@ -12,8 +12,11 @@ import type { TopicName } from '@tsq/protocol'
 import * as json from '../json-codec.ts'
 import {
   beginChange,
-  checkFixed,
+  checkChannelOrders,
+  checkKeys,
   finishResize,
+  fixKeys,
+  type LocalTopic,
   type Placement,
   setResize,
   type Settings,
@@ -21,6 +24,7 @@ import {
 import {
   allPartitions,
   hasApplied,
+  KEY_SETTINGS,
   type Layout,
   PAUSE_MS,
   type TopicEntry,
@@ -28,6 +32,7 @@ import {
 } from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
 import { ChangeRefused, ResizeFailed } from './errors.ts'
+import { topicIn, withFixedKeys } from './fixed-keys.ts'
 import { liveOwners, placement } from './owners.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
@@ -95,8 +100,8 @@ export class Resizer {
   }
 
   /**
-   * Resolves once the catalog has the count in `values`. The other values are only checked. The current count cancels a change
-   * that is in progress.
+   * Resolves once the catalog has the count in `values`. A topic that had one partition gets the keys in `values` by the same
+   * write, so that its backlog need not drain for an order that is new. The current count cancels a change that is in progress.
    *
    * @throws {ChangeRefused}, {ResizeFailed}, or another error if NATS did not respond. The change may then still take effect.
    */
@@ -107,9 +112,10 @@ export class Resizer {
     requestId: string,
   ): Promise<void> {
     const { catalog, clock } = this.#context
-    const { partitions, ...others } = values
-    const count = Number(partitions)
-    checkFixed(catalog.get(name)!, others)
+    const count = Number(values['partitions'])
+    const keys = Object.fromEntries(
+      Object.entries(values).filter(([setting]) => KEY_SETTINGS.includes(setting)),
+    )
     if (await this.#cancel(name, count, requestId)) return
     const plan = await this.#retry(() => this.#plan(name, count)).catch((cause: unknown) => {
       if (cause instanceof ChangeRefused) throw cause
@@ -118,6 +124,7 @@ export class Resizer {
     await this.#edit(name, (entry, layout) => {
       const restoring = unfinishedRestore(entry)
       if (restoring !== undefined) throw new ResizeFailed(restoring)
+      if (count > 1) this.#checkKeys(entry, keys)
       const running = layout.resize?.count
       if (running !== undefined && running !== count) {
         throw new ResizeFailed(
@@ -131,7 +138,7 @@ export class Resizer {
     })
     const paused = catalog.get(name)!.layout
     const obstacle =
-      paused?.resize?.count === count ? await this.#finish(name, paused, plan) : undefined
+      paused?.resize?.count === count ? await this.#finish(name, paused, plan, keys) : undefined
     const now = catalog.get(name)!.layout?.partitions.length
     if (now === count) return
     if (now === undefined) throw new ResizeFailed('the topic was deleted')
@@ -141,6 +148,17 @@ export class Resizer {
     throw new ResizeFailed(
       `the topic still has ${now} partitions, and publishes have resumed: ${cause}`,
     )
+  }
+
+  /** Checks that several partitions can follow these keys. @throws {ChangeRefused} */
+  #checkKeys(entry: TopicEntry, keys: Settings): void {
+    if (entry.layout!.partitions.length > 1) return checkKeys(entry, keys)
+    const { settings, channels } = this.#withFixedKeys(entry, keys)
+    checkChannelOrders({ ...settings, ...keys }, channels)
+  }
+
+  #withFixedKeys(entry: TopicEntry, keys: Settings): LocalTopic {
+    return withFixedKeys(topicIn(entry, this.#context.topics.describe(entry.name)), keys)
   }
 
   /**
@@ -208,14 +226,24 @@ export class Resizer {
   }
 
   /** Ends the pause. Returns why the count was not changed, if this node knows. */
-  async #finish(name: TopicName, paused: Layout, plan: Placement): Promise<string | undefined> {
+  async #finish(
+    name: TopicName,
+    paused: Layout,
+    plan: Placement,
+    keys: Settings = {},
+  ): Promise<string | undefined> {
     const { clock } = this.#context
     const obstacle = await this.#awaitSettled(name, paused)
     await this.#edit(name, (entry, layout) => {
       if (layout.generation !== paused.generation) return false
       beginChange(entry, clock.wallMs())
-      if (obstacle === undefined) finishResize(entry, layout, plan)
-      else setResize(entry, layout, undefined)
+      if (obstacle !== undefined) {
+        setResize(entry, layout, undefined)
+        return true
+      }
+      if (layout.partitions.length === 1 && layout.resize!.count > 1)
+        fixKeys(entry, this.#withFixedKeys(entry, keys), keys)
+      finishResize(entry, layout, plan)
       return true
     })
     return obstacle
@@ -254,7 +282,8 @@ export class Resizer {
     await led?.sync(topic, version)
     const part = led?.find(topic)
     if (led === undefined || part === undefined) throw new NotDelivered('its leader is changing')
-    if (part.settings.forChannel().orderBy === 'off') return
+    const channels = [undefined, ...part.channels.keys()]
+    if (channels.every((one) => part.settings.forChannel(one).orderBy === 'off')) return
     const unsettled = unsettledIn(part)
     if (unsettled !== undefined) throw new NotDelivered(unsettled)
     // The next leader must not repeat a key's older messages while another partition delivers newer ones.

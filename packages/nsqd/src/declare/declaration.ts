@@ -5,6 +5,7 @@ import {
   encodeDeclared,
   filterOf,
   formatFilter,
+  splitDeclared,
   type Topic,
   uniteFilters,
 } from '@tsq/broker'
@@ -14,7 +15,8 @@ import {
   ResizeFailed,
   StillCopying,
   channelIn,
-  FIXED_SETTINGS,
+  fixedSettings,
+  KEY_SETTINGS,
   impliedIn,
   joinedEpochs,
 } from '@tsq/cluster'
@@ -30,7 +32,7 @@ import { merge, type Scope, type Values, type Wanted } from './merge.ts'
 import { outsideWarning } from './outside-warning.ts'
 import { renewSchedules } from './renewal.ts'
 import { declareSchedules, type ScheduleOwner, type WantedSchedules } from './schedules.ts'
-import { isForTopic, select } from './scopes.ts'
+import { isForChannel, isForTopic, select } from './scopes.ts'
 import { HIGHEST, isVersioned, SCHEDULES, versionOf, withVersion } from './versions.ts'
 import { widensFilter } from './widening.ts'
 
@@ -221,11 +223,8 @@ export class Declaration {
   /** The overrides with which to create the channel, so that it has them before this declaration is applied. */
   initialValues(given: Wanted): Values {
     this.#isOfQueue ||= areOfQueue(given.settings)
-    const wantsPartitions =
-      this.#isReplicated && Boolean({ ...given.defaults, ...given.settings }['partitions'])
-    const { change } = this.#planChannel(
-      select(given, (name) => this.#isForChannel(name, wantsPartitions)),
-    )
+    const ordersTopic = this.#ordersTopic(given)
+    const { change } = this.#planChannel(select(given, (name) => isForChannel(name, ordersTopic)))
     if (!(DECLARED in change)) return change
     return {
       ...change,
@@ -240,10 +239,32 @@ export class Declaration {
     return { ...values, [DECLARED]: encodeDeclared({ ...this.#stored.values, [INITIAL]: 1 }) }
   }
 
-  #isForChannel(name: string, wantsPartitions: boolean): boolean {
-    // Partitions are chosen by the topic's key.
-    if (name === 'order_by') return !wantsPartitions && !this.topic.settings.isPartitioned
-    return name !== DECLARED && !isForTopic(name)
+  get #count(): number {
+    return this.topic.settings.forTopic().partitions
+  }
+
+  #fixesKeys(count: number): boolean {
+    return this.#host.replication?.coordinator?.operations.fixesKeys(count) ?? count > 1
+  }
+
+  /**
+   * Whether the declaration gives several partitions to a topic that has one. It does that only once,
+   * so that an operator can go back.
+   */
+  #raisesCount({ settings }: Wanted): boolean {
+    const { topic } = this
+    if (this.#count !== 1 || !(Number(settings['partitions']) > 1)) return false
+    const earlier = decodeDeclared(topic.settings.view().own[DECLARED])['partitions']
+    return !(Number(earlier) > 1) && !this.#isOfQueue && !isDeclaredQueue(topic)
+  }
+
+  /** Whether the declared order belongs to the topic, because its key chooses among the partitions. */
+  #ordersTopic(wanted: Wanted): boolean {
+    const asked = Number(wanted.settings['partitions'] ?? wanted.defaults['partitions'] ?? 0)
+    if (this.#count === 0) return this.#isReplicated && this.#fixesKeys(asked)
+    if (this.#count > 1 || this.#raisesCount(wanted)) return true
+    const own = this.topic.settings.view(this.#channel).own['order_by'] ?? 'off'
+    return own === 'off' && this.#fixesKeys(1)
   }
 
   /** A default must not partition a queue that is in use. */
@@ -278,11 +299,39 @@ export class Declaration {
     return { ...wanted, implied: { ...wanted.implied, ...WHOLE_QUEUE } }
   }
 
+  #planTopic(wanted: Wanted): Plan {
+    const { settings } = this.topic
+    const view = settings.view()
+    const ordersTopic = this.#ordersTopic(wanted)
+    const hasFixedKeys = this.#fixesKeys(this.#count)
+    if (hasFixedKeys && ordersTopic)
+      this.#checkOrder(wanted.settings['order_by'], view.settings['order_by'])
+    const raisesCount = this.#raisesCount(wanted)
+    const fixed = [
+      ...fixedSettings(raisesCount ? 0 : this.#count),
+      ...(hasFixedKeys ? KEY_SETTINGS : []),
+    ]
+    const { partitions: _, ...withoutCount } = view.own
+    return this.#merge(
+      select(wanted, (name) => !isForChannel(name, ordersTopic)),
+      {
+        own: raisesCount ? withoutCount : view.own,
+        inherited: (name) => settings.configured(name),
+        fixed: (name) => (fixed.includes(name) ? view.settings[name] : undefined),
+      },
+    )
+  }
+
   #planChannel(wanted: Wanted): Plan {
     const { settings } = this.topic
-    const ofTopic = settings.view().own
+    const [declared, ofTopic] = splitDeclared(settings.view().own)
     const { own } = settings.view(this.#channel)
-    const [allowed, warnings] = this.#withoutNarrowing(this.#withRateScope(wanted))
+    // An order that was declared for several partitions is the topic's. Withdrawing it must still end it here.
+    const isInherited = wanted.settings['order_by'] === null && 'order_by' in declared
+    const stated = isInherited ? { ...wanted.settings, order_by: 'off' } : wanted.settings
+    const [allowed, warnings] = this.#withoutNarrowing(
+      this.#withRateScope({ ...wanted, settings: stated }),
+    )
     const plan = this.#merge(allowed, {
       own: this.#chosenOverrides,
       inherited: (name) => ofTopic[name] ?? settings.configured(name),
@@ -332,33 +381,14 @@ export class Declaration {
     const { isDeclared } = this.topic.settings
     const wanted = select(given, (name) => name !== 'partitions' || this.#mayPartition)
     const wantsPartitions = Boolean(wanted.settings['partitions'] ?? wanted.defaults['partitions'])
-    const isForChannel = (name: string): boolean => this.#isForChannel(name, wantsPartitions)
-    const planTopic = ({ settings }: Topic): Plan => {
-      const view = settings.view()
-      if (settings.isPartitioned)
-        this.#checkOrder(wanted.settings['order_by'], view.settings['order_by'])
-      return this.#merge(
-        select(wanted, (name) => !isForChannel(name)),
-        {
-          own: view.own,
-          inherited: (name) => settings.configured(name),
-          fixed: (name) =>
-            settings.isPartitioned && FIXED_SETTINGS.includes(name)
-              ? view.settings[name]
-              : undefined,
-        },
-      )
+    const planTopic = (): Plan => this.#planTopic(wanted)
+    const planChannel = (): Plan => {
+      const ordersTopic = this.#ordersTopic(wanted) && !this.#lacksOrder(wanted)
+      return this.#planChannel(select(wanted, (name) => isForChannel(name, ordersTopic)))
     }
-    const planChannel = (): Plan =>
-      this.#planChannel(
-        select(
-          wanted,
-          (name) => isForChannel(name) || (name === 'order_by' && this.#lacksOrder(wanted)),
-        ),
-      )
     // A refusal must come before the first write. It would otherwise leave a channel that nobody
     // consumes, or a version that keeps the running code from declaring.
-    const [ofChannel, ofTopic] = [planChannel().change, planTopic(this.topic).change]
+    const [ofChannel, ofTopic] = [planChannel().change, planTopic().change]
     const values = { ...ofChannel, ...ofTopic }
     if (this.#isReplicated)
       this.#host.replication!.coordinator?.operations.checkSettings(this.#name, values)
@@ -390,12 +420,12 @@ export class Declaration {
         return { change, warnings: [] }
       })
     try {
-      await this.#write(undefined, (topic) => {
+      await this.#write(undefined, () => {
         // The catalog may have brought the queue since, from a node that has just joined.
         if (wantsPartitions && !this.#mayPartition)
           throw new ResizeFailed('the queue exists already')
         this.#noteFirstQueue()
-        return planTopic(topic)
+        return planTopic()
       })
     } catch (error) {
       // An application must start even if its messages cannot move into partitions, or not yet.
@@ -411,7 +441,7 @@ export class Declaration {
     if (this.#version > 0) {
       await this.#recordVersion(stated)
       // Until its version was recorded, another channel may have changed the topic on another node.
-      await this.#write(undefined, (topic) => ({ change: planTopic(topic).change, warnings: [] }))
+      await this.#write(undefined, () => ({ change: planTopic().change, warnings: [] }))
     }
     const { settings } = this.topic
     const hasKeysOrIds = ['order_by', 'dedupe_by'].some(
@@ -432,8 +462,10 @@ export class Declaration {
   /** An application that needs an order must not run without it. @throws {ChangeRefused} */
   #checkOrder(wanted: Values[string] | undefined, fixed: Values[string] | undefined): void {
     if (!wanted || wanted === 'off' || wanted === fixed) return
+    const advice =
+      this.#count > 1 ? 'set partitions=1 first' : 'finish the upgrade of all nodes first'
     throw new ChangeRefused(
-      `order_by: ${this.#name} was partitioned with order_by=${fixed}, which cannot change to ${wanted}; give every instance the same order, and delete the topic or use a new name`,
+      `order_by: ${this.#name} was partitioned with order_by=${fixed}, which cannot change to ${wanted}; give every instance the same order, or ${advice}`,
     )
   }
 
@@ -463,10 +495,10 @@ export class Declaration {
     }
   }
 
-  async #write(channel: ChannelName | undefined, plan: (topic: Topic) => Plan): Promise<void> {
+  async #write(channel: ChannelName | undefined, plan: () => Plan): Promise<void> {
     const isShared = this.#isReplicated && !isEphemeralName(channel ?? '')
     for (let attempt = 1; ; attempt++) {
-      const { change, warnings, effects = {} } = plan(this.topic)
+      const { change, warnings, effects = {} } = plan()
       try {
         if (isShared) await this.#writeCatalog(channel, change)
         else this.#writeLocally(channel, change)

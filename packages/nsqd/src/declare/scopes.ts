@@ -1,6 +1,6 @@
 // Divides a declaration's settings between its topic and its channel.
 
-import { CHANNEL_SETTINGS, SETTINGS } from '@tsq/broker'
+import { CHANNEL_SETTINGS, DECLARED, SETTINGS } from '@tsq/broker'
 
 import type { Values, Wanted } from './merge.ts'
 
@@ -11,6 +11,11 @@ const FOR_ALL_CHANNELS = new Set(['priorities', 'message_retries'])
 export function isForTopic(name: string): boolean {
   const isIn = (rows: typeof SETTINGS): boolean => rows.some((row) => row.name === name)
   return FOR_ALL_CHANNELS.has(name) || (isIn(SETTINGS) && !isIn(CHANNEL_SETTINGS))
+}
+
+/** @param ordersTopic whether the topic's key chooses among its partitions, so that the order is not one channel's. */
+export function isForChannel(name: string, ordersTopic: boolean): boolean {
+  return name === 'order_by' ? !ordersTopic : name !== DECLARED && !isForTopic(name)
 }
 
 export function select(

@@ -31,7 +31,7 @@ export function isPendingIn(part: TopicPart, id: string): boolean {
  * @throws if a leader does not respond, so that the answer is unknown.
  */
 export async function isPendingElsewhere(
-  { catalog, idRequests }: Coordinator,
+  { catalog, idRequests, routing }: Coordinator,
   topic: TopicName,
   id: string,
   shard: number,
@@ -39,13 +39,13 @@ export async function isPendingElsewhere(
   const entry = catalog.get(topic)
   if (entry?.layout === undefined) return false
   const { generation, formerCounts = {} } = entry.layout
-  const { order_by: orderBy = 'off', track_ids: tracksIds } = settingsOf(entry)
+  const { order_by: orderBy = 'off' } = settingsOf(entry)
   const asksAll = orderBy !== 'off' || Object.keys(formerCounts).length > 0
   const possible = allPartitions(entry.layout)
     .filter(({ movedAt }) => asksAll || movedAt !== undefined)
     .map((one) => one.shard)
   const shards = [...new Set([SCHEDULES_SHARD, ...possible])].filter((one) => one !== shard)
-  if (tracksIds !== 'yes' || shards.length === 0) return false
+  if (!routing.tracksIds(topic) || shards.length === 0) return false
   const wanted = { id, token: undefined, shard, replaces: false }
   const locked = await idRequests.lock({ topic, generation }, shards, [wanted])
   locked.unlock()

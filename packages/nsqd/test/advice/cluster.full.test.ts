@@ -512,11 +512,11 @@ testAdvice('SCHEDULE_FAILING.queue', async (follow) => {
 })
 
 testAdvice('POINTER_UNMATCHED.partitioned', async (follow) => {
-  const { cluster, leader, look, pass } = await staged({ order_by: 'json:/Key' })
+  const { cluster, look, pass } = await staged({ partitions: 2, order_by: 'json:/Key' })
   await pass(6)
   await follow(look, async () => {
-    leader.connect({ onClosed: () => undefined }).send(`PUB ${TOPIC}\n`, '{"id":9,"Key":1}')
     subscribe(cluster, finish)
+    await cluster.change({ kind: 'set', values: { partitions: 1, order_by: 'json:/key' } })
     await pass(6)
   })
 })

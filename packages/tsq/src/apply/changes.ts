@@ -2,6 +2,7 @@
 
 import type { EffectiveSettings, TopicSummary } from '@tsq/admin/api'
 import { isKeptTopic } from '@tsq/broker'
+import { KEY_SETTINGS } from '@tsq/cluster/catalog'
 import { asError } from '@tsq/protocol'
 
 import { defaultLevel } from './defaults.ts'
@@ -11,6 +12,7 @@ import {
   type Change,
   type ChangeOf,
   changesByTopic,
+  type Difference,
   labelOf,
   type Plan,
   settingsOf,
@@ -39,8 +41,39 @@ export async function makeChanges(
   const ordered = new Set<string>()
   for (const { topic } of plan.changes.filter(repartitions))
     if (await isOrdered(cluster, topic)) ordered.add(topic)
-  for (const [topic, changes] of changesByTopic(plan))
-    await changeTopic(cluster, topic, changes, plan.running.get(topic))
+  const byTopic = changesByTopic(plan)
+  // Other keys need the one partition first.
+  const precedesKeys = (change: ChangeOf<'topic'>): boolean =>
+    settingsOf(change)['partitions'] === '1' &&
+    plan.running.get(change.topic)!.partitions !== undefined &&
+    byTopic.get(change.topic)!.some(({ values }) => values.some(({ name }) => isKey(name)))
+  // A new order comes with the count, which would otherwise wait for the backlog.
+  const lateIn = (change: ChangeOf<'topic' | 'channel'>): Difference[] => {
+    if (!repartitions(change)) return []
+    const hasPartitions = plan.running.get(change.topic)!.partitions !== undefined
+    const bringsKeys = hasPartitions && !ordered.has(change.topic) && !precedesKeys(change)
+    return change.values.filter(({ name }) => name === 'partitions' || (bringsKeys && isKey(name)))
+  }
+  const changeCounts = async (changes: readonly ChangeOf<'topic'>[]): Promise<void> => {
+    const obstacles: string[] = []
+    await inTurn(changes, async (change) => {
+      const late = { ...change, values: lateIn(change) }
+      const obstacle = await repartition(cluster, late, ordered.has(change.topic), maxPauseMs)
+      if (obstacle !== undefined)
+        obstacles.push(`${labelOf(change)}: partitions is unchanged: ${obstacle}`)
+    })
+    if (obstacles.length > 0)
+      throw new PartitionsUnchanged(`${obstacles.join('; ')}; then apply the file again`)
+  }
+  const counts = plan.changes.filter(repartitions)
+  await changeCounts(counts.filter(precedesKeys))
+  for (const [topic, changes] of byTopic) {
+    const early = changes.map((one) => {
+      const late = lateIn(one)
+      return { ...one, values: one.values.filter((value) => !late.includes(value)) }
+    })
+    await changeTopic(cluster, topic, early, plan.running.get(topic))
+  }
   // After the topics, so that their first messages find all channels.
   await inTurn(
     plan.changes.filter((one) => one.kind === 'schedule'),
@@ -48,15 +81,10 @@ export async function makeChanges(
       cluster.complete(cluster.admin.setSchedule(schedule, definitionOf(schedules.get(schedule)!))),
   )
   // A backlog can make nsqd give this up. Consumers then have their channels, and can catch up.
-  const obstacles: string[] = []
-  await inTurn(plan.changes.filter(repartitions), async (change) => {
-    const obstacle = await repartition(cluster, change, ordered.has(change.topic), maxPauseMs)
-    if (obstacle !== undefined)
-      obstacles.push(`${labelOf(change)}: partitions is unchanged: ${obstacle}`)
-  })
-  if (obstacles.length > 0)
-    throw new PartitionsUnchanged(`${obstacles.join('; ')}; then apply the file again`)
+  await changeCounts(counts.filter((one) => !precedesKeys(one)))
 }
+
+const isKey = (name: string): boolean => KEY_SETTINGS.includes(name)
 
 /** Whether it changes the partitions of a topic that exists. */
 export function repartitions(change: Change): change is ChangeOf<'topic'> {
@@ -95,11 +123,8 @@ async function changeTopic(
       created = (await cluster.complete(request)).nodes
       return
     }
-    const values = change.values.filter(
-      ({ name }) => change.action === 'create' || name !== 'partitions',
-    )
-    if (values.length === 0) await cluster.complete(admin.createTopic(topic))
-    const settings = { ...implied, ...settingsOf({ ...change, values }) }
+    if (change.values.length === 0) await cluster.complete(admin.createTopic(topic))
+    const settings = { ...implied, ...settingsOf(change) }
     if (Object.keys(settings).length > 0)
       await cluster.complete(admin.setTopicSettings(topic, settings, { discard }))
   })

@@ -1,6 +1,6 @@
 // Finds out, before the first change, what a cluster would refuse.
 
-import { FIXED_SETTINGS } from '@tsq/cluster/catalog'
+import { KEY_SETTINGS } from '@tsq/cluster/catalog'
 import { doubtsOf } from '@tsq/nsqd/schedule-definition'
 
 import { type ChangeOf, labelOf, type Plan, settingsOf } from './plan.ts'
@@ -174,15 +174,17 @@ async function partitionProblems(
 ): Promise<string[]> {
   const { name: topic, settings } = wanted
   const running = plan.running.get(topic)
-  const isPartitioned = running?.partitions !== undefined
-  if (!isPartitioned && !(Number(settings['partitions']) > 0)) return []
+  if (running?.partitions === undefined && !(Number(settings['partitions']) > 1)) return []
   const current = running && (await cluster.settings(topic)).nodes[0]
-  const problems = (isPartitioned ? FIXED_SETTINGS : [])
+  const count = Number(current?.settings['partitions'] ?? 0)
+  if (count > 1 && settings['partitions'] === '0')
+    return [`topic ${topic}: partitions cannot change from ${count} to 0; the lowest count is 1`]
+  if (Number(settings['partitions'] ?? count) <= 1) return []
+  const problems = (count > 1 ? KEY_SETTINGS : [])
     .filter((name) => name in settings && settings[name] !== current?.settings[name])
-    .filter((name) => name !== 'partitions' || settings[name] === '0')
     .map(
       (name) =>
-        `topic ${topic}: ${name} cannot change from ${current?.settings[name]} to ${settings[name]} until the partitioned topic is deleted`,
+        `topic ${topic}: ${name} cannot change from ${current?.settings[name]} to ${settings[name]} while the topic has several partitions; apply it with partitions = 1 first`,
     )
   const order = settings['order_by'] ?? current?.settings['order_by'] ?? 'off'
   const channels = new Map(Object.entries(current?.channels ?? {}))
@@ -191,7 +193,7 @@ async function partitionProblems(
   for (const [name, { order_by: own = 'off' }] of channels) {
     if (own === 'off' || own === order) continue
     problems.push(
-      `channel ${topic}/${name}: has order_by=${own}, but its partitioned topic has order_by=${order}`,
+      `channel ${topic}/${name}: has order_by=${own}, but its topic has several partitions and order_by=${order}`,
     )
   }
   return problems

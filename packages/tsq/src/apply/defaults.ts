@@ -38,7 +38,7 @@ export function withDefaultLevel(
 /** Whether a value that the file lacks is one that applying the file has given the topic. */
 export function isImplied({ settings }: WantedTopic, name: string, value: string): boolean {
   if (name === 'durability') return value !== 'written'
-  return name === 'partitions' && hasKeysOrIds(settings)
+  return name === 'partitions' && (value === '1' || hasKeysOrIds(settings))
 }
 
 /** Whether an existing topic lacks the partitions that its order or ids would give a new topic. */

@@ -14,10 +14,7 @@ export async function pauseNotes(
   const notes = changes
     .filter((one) => cluster.replicates && one.kind === 'topic' && one.action === 'create')
     .filter((one) => hasKeysOrIds(settingsOf(one)) && !('partitions' in settingsOf(one)))
-    .map(
-      (one) =>
-        `${labelOf(one)} is partitioned, so that its order and ids hold on all nodes; order_by and dedupe_by are then fixed`,
-    )
+    .map((one) => `${labelOf(one)} is partitioned, so that its order and ids hold on all nodes`)
   for (const change of changes.filter(repartitions)) {
     const topic = running.get(change.topic)!
     const isFirst = topic.partitions === undefined

@@ -15,7 +15,7 @@ export async function isOrdered(cluster: RunningCluster, topic: string): Promise
     .some(({ order_by: orderBy = 'off' }) => orderBy !== 'off')
 }
 
-/** Returns why it has changed nothing, if so. */
+/** Returns why it has changed nothing, if so. @param change has the count, and the keys that come with it. */
 export async function repartition(
   cluster: RunningCluster,
   change: ChangeOf<'topic'>,
@@ -36,7 +36,7 @@ export async function repartition(
     if (hasBacklog(running))
       return 'new messages could overtake its ordered backlog. Let consumers catch up, or have an operator run "tsq cluster grow"'
   }
-  await cluster.complete(cluster.admin.setTopicSettings(topic, { partitions }, { maxPauseMs }))
+  await cluster.complete(cluster.admin.setTopicSettings(topic, settingsOf(change), { maxPauseMs }))
   return undefined
 }
 

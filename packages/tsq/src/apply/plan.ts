@@ -2,7 +2,7 @@
 
 import type { TopicSummary } from '@tsq/admin/api'
 import { parsePosition } from '@tsq/broker'
-import { FIXED_SETTINGS } from '@tsq/cluster/catalog'
+import { fixedSettings } from '@tsq/cluster/catalog'
 
 import { isImplied, lacksImpliedPartitions, withDefaultLevel } from './defaults.ts'
 import { isAutomatic, type NodeSettings, overridesOf, type RunningCluster } from './running.ts'
@@ -35,7 +35,7 @@ export type ChangeOf<Kind extends Target['kind']> = Extract<Change, { kind: Kind
 export type Extra = Target & {
   readonly setting?: string
   readonly value?: string
-  /** Set if the setting cannot be reset, because its topic is partitioned. */
+  /** Set if the setting cannot be reset, because its topic has several partitions. */
   readonly isFixed?: true
 }
 
@@ -99,9 +99,14 @@ async function planTopic(
   const isOwner = resets || Object.keys(wanted.settings).length > 0 || wanted.channels.length === 0
   const ofTopic =
     isOwner && running ? withDefaultLevel(cluster, wanted, running, nodes, resets) : wanted.settings
-  const values = differences(ofTopic, nodes)
+  const count =
+    running?.partitions === undefined ? 0 : Number(nodes[0]?.settings['partitions'] ?? 0)
+  // One partition is an undivided topic, which a file need not state.
+  const values = differences(ofTopic, nodes).filter(
+    ({ name, value }) => !(name === 'partitions' && value === '0' && count === 1),
+  )
   if (isOwner) {
-    const fixed: readonly string[] = running?.partitions === undefined ? [] : FIXED_SETTINGS
+    const fixed = fixedSettings(ofTopic['partitions'] === '1' ? 1 : count)
     const extras = extraSettings({ kind: 'topic', topic }, ofTopic, nodes).filter(
       ({ setting, value }) => !isImplied(wanted, setting!, value!),
     )

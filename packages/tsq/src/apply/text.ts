@@ -21,7 +21,7 @@ export function fixedLines(extras: readonly Extra[]): string[] {
   return Array.from(Map.groupBy(fixed, labelOf), ([label, group]) => {
     const lines = group.map(({ setting, value }) => `${setting} = ${JSON.stringify(value)}`)
     return escaped(
-      `${label} is partitioned, so some settings cannot be reset; add them to the file: ${lines.join(', ')}`,
+      `${label} has several partitions, so some settings cannot be reset; add them to the file: ${lines.join(', ')}`,
     )
   })
 }
@@ -32,7 +32,7 @@ export function extraLine(extra: Extra): string {
     return `${labelOf(extra)} is not in the file`
   const names = extra.kind === 'topic' ? extra.topic : `${extra.topic} ${extra.channel}`
   const repair = extra.isFixed
-    ? 'a partitioned topic cannot lose it, so add it to the file'
+    ? 'a topic with several partitions cannot lose it, so add it to the file'
     : `to remove it: tsq ${extra.kind} unset ${names} ${setting}`
   return `${labelOf(extra)} keeps ${setting}=${escaped(value!)}, which is not in the file; ${repair}`
 }

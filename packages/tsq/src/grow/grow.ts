@@ -68,8 +68,8 @@ export const grow = defineVerb({
   notes: [
     'It moves topics from the nodes of a running, replicated cluster into partitions, with their messages, ids, history, dead letters, records, settings and pauses. See [the guide](../../guides/run/growing.md).',
     'Without names it takes every queue, every topic that sets `order_by`, `dedupe_by`, `retain_for` or `keep_finished`, and the messages that a partitioned topic has outside its partitions. The other topics keep their messages where they are, and all nodes get their channels, settings and pauses.',
-    'It checks all topics first. If a node is down, the nodes disagree on a setting or room is short, it changes nothing and exits with 1, as does a dry run. It then moves one topic at a time, while clients run. If you interrupt it, nsqd still finishes the current topic; repeat it for the rest. A topic that cannot have partitions, as when its channels differ in `order_by`, is left out, and the exit code is 1.',
-    'One partition behaves as one node did, except that a new channel inherits the order. With more, priorities and `max_depth` count in each, and `max_per_key` on each node. An ordered topic gets one partition if it has delayed messages, dead letters or records, or a backlog that does not drain within `--max-pause`.',
+    'It checks all topics first. If a node is down, the nodes disagree on a setting or room is short, it changes nothing and exits with 1, as does a dry run. It then moves one topic at a time, while clients run. If you interrupt it, nsqd still finishes the current topic; repeat it for the rest. A topic that cannot have partitions, as when it is to get several and its channels differ in `order_by`, is left out, and the exit code is 1.',
+    'One partition behaves as one node did. With more, the keys are fixed, a new channel inherits the order, priorities and `max_depth` count in each, and `max_per_key` on each node. An ordered topic gets one partition if it has delayed messages, dead letters or records, or a backlog that does not drain within `--max-pause`.',
   ],
   async run(call) {
     const follower = call.args.topic.find(followsAnother)

@@ -55,7 +55,7 @@ const setTopicOptions = defineOptions({
   }),
 })
 const FIXED =
-  'order_by, dedupe_by and dedupe_count are fixed until a partitioned topic is deleted, and changing its partition count pauses publishes. Earlier messages that are delayed, returned or rerun then have no order with new ones'
+  'order_by, dedupe_by and dedupe_count are fixed while a topic has several partitions, and changing its partition count pauses publishes. Earlier messages that are delayed, returned or rerun then have no order with new ones'
 const NOT_COVERED = 'not covered: any node that has the topic and is down now'
 
 const partitionColumns: readonly Column<PartitionSummary>[] = [

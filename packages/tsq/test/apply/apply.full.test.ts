@@ -108,7 +108,7 @@ test('what the cluster would refuse, or what discards messages, changes nothing'
     '[topics.shop]\norder_by = "key"': /order_by cannot change/,
     '[topics.shop]\npartitions = 0': /partitions cannot change/,
     '[topics.shop]\nretain_for = 0': /retain_for=0 discards 4 retained messages.*--yes/,
-    '[topics.shop.channels.c]\norder_by = "key"': /its partitioned topic has order_by/,
+    '[topics.shop.channels.c]\norder_by = "key"': /its topic has several partitions and order_by/,
     '[topics.shop.channels.c]\nfrom = "channel:none"': /no such channel/,
     '[topics.early]\nttl = "10ms"': /ttl=10ms discards 2 unfinished messages/,
     '[topics.early]\nmax_depth = 1\nwhen_full = "drop_oldest"': /drop_oldest discards 1 waiting/,

@@ -101,9 +101,13 @@ test('the other nodes get the configuration of the topics that stay', async (t) 
   )
   assert.equal(broker.find('plain'), undefined)
 
+  const several = await grow('--dry-run --partitions=2 two')
+  assert.equal(several.code, 1, several.text)
+  assert.match(several.text, /two cannot move: .*order_by/)
+
   const { code, text } = await grow()
-  assert.equal(code, 1, text)
-  assert.match(text, /pauses of: plain, two\njobs: OK[^]*two cannot move: .*order_by/)
+  assert.equal(code, 0, text)
+  assert.match(text, /pauses of: plain\njobs: OK[^]*two: OK, 1 partition/)
   const { channels, settings } = broker.find('plain')!
   const states = Array.from(channels.values(), ({ name, isPaused }) => `${name} ${isPaused}`)
   assert.deepEqual([states, settings.view().own], [['a false', 'b true'], { max_attempts: 3 }])

@@ -45,6 +45,7 @@ test('a declaration that the cluster refuses leaves no channel and no version', 
 
   await world.must('channel create u ordered')
   await world.must('channel set u ordered order_by=key')
-  await assert.rejects(declare('u', {}), /channel ordered has order_by=key/)
+  const spread = admin.declare('u', 'c', { settings: { partitions: 2 } })
+  await assert.rejects(spread, /channel ordered has order_by=key/)
   assert.deepEqual(await channelsOf('u'), ['ordered'])
 })

@@ -65,10 +65,13 @@ export const DIFFERENCES: readonly Difference[] = [
     },
   },
   {
-    where: 'Partitions',
-    what: 'You cannot change `order_by`, `dedupe_by` or `dedupe_count`. The `orderBy` of a queue applies to all channels of its topic',
+    where: 'Several partitions',
+    what: 'You cannot change `order_by`, `dedupe_by` or `dedupe_count`. A declared order applies to all channels of its topic',
     appliesTo: ({ layout }) => layout === 'partitioned',
-    avoid: (script) => withOrderOnTopic(withoutSettings(script, ['dedupe_count'])),
+    avoid: (script) =>
+      script.partitions === 1
+        ? script
+        : withOrderOnTopic(withoutSettings(script, ['dedupe_count'])),
   },
   {
     where: 'Partitions with `order_by`',

@@ -32,10 +32,11 @@ export function pointerFindings(nodes: readonly NodeReport[]): TopicFinding[] {
     const leaders = nodes.filter(({ topics }) =>
       topics.get(topic)?.partitions?.some(({ depth }) => depth !== undefined),
     )
+    const active = leaders[0]?.topics.get(topic)?.partitions?.filter((one) => !one.retired) ?? []
     const found = finding('POINTER_UNMATCHED', {
       level: near === undefined && group.length < leaders.length ? 'notice' : 'warning',
       cause: `${setting}=${pointer} of ${nameOf(first)} matches none of ${totalOf(group, 'message')} sampled on ${nodesOf(group)}, the last ${waitText(lastAgeOf(group))} ago, so they ${EFFECTS.get(setting) ?? 'are not covered'}`,
-      ...adviceFor(first, near, leaders.length > 0),
+      ...adviceFor(first, near, active.length > 1),
       link: `${linkOf(first)}?view=settings`,
     })
     return { ...found, topic }
@@ -45,13 +46,11 @@ export function pointerFindings(nodes: readonly NodeReport[]): TopicFinding[] {
 function adviceFor(
   unmatched: { readonly topic: string; readonly channel: string; readonly setting: string },
   near: string | undefined,
-  isPartitioned: boolean,
+  hasFixedKeys: boolean,
 ): AdviceFor<'POINTER_UNMATCHED'> {
-  const { setting } = unmatched
-  if (isPartitioned && setting !== 'fair_by') {
-    const other = near === undefined ? `another ${setting}` : `${setting}=${near}`
-    return { advice: 'partitioned', setting, other }
-  }
+  const { topic, setting } = unmatched
+  if (hasFixedKeys && setting !== 'fair_by')
+    return { advice: 'partitioned', topic, setting, pointer: near ?? 'off' }
   const facts = { ...targetOf(unmatched), setting }
   return near === undefined
     ? { advice: 'absent', ...facts }

@@ -10,7 +10,7 @@ import {
 } from '@tsq/broker'
 
 import type { ChannelName } from '@tsq/protocol'
-import { withoutOwnOrder } from './changes.ts'
+import { allowedIn } from './changes.ts'
 import { channelIn, type Operation, settingsOf, settingsSince, type TopicEntry } from './entry.ts'
 import { startOf } from './seek.ts'
 
@@ -98,7 +98,7 @@ function applySettings(target: Target, entry: TopicEntry, since: number): boolea
     // Channels that the catalog lacks so far keep their settings, and bring them along.
     const local = Object.entries(settings.view().channels)
       .filter(([name]) => channelIn(entry, name) === undefined)
-      .map(([name, values]) => [name, withoutOwnOrder(values)] as const)
+      .map(([name, values]) => [name, allowedIn(entry.layout, values)] as const)
     const shared = channels.map((channel) => [channel.name, settingsOf(channel)] as const)
     const byChannel = Object.fromEntries([...local, ...shared])
     if (settings.replace(settingsOf(entry), byChannel)) target.settingsChanged()

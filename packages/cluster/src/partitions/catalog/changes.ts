@@ -9,9 +9,9 @@ import { ChangeRefused } from '../errors.ts'
 import {
   allPartitions,
   channelIn,
-  FIXED_SETTINGS,
   hasApplied,
   impliedIn,
+  KEY_SETTINGS,
   type Layout,
   type Operation,
   type Partition,
@@ -20,6 +20,7 @@ import {
   settingsOf,
   splitsNumbers,
   type TopicEntry,
+  widthOf,
 } from './entry.ts'
 
 /** A log that misses more operations than this skips the older ones. */
@@ -70,6 +71,8 @@ export interface LocalChannel extends LocalScope {
 
 export interface LocalTopic extends LocalScope {
   readonly channels: readonly LocalChannel[]
+  /** The names of the settings whose values come from the configuration file. */
+  readonly configured?: readonly string[] | undefined
 }
 
 /** Records requests that are older than those of the entry. */
@@ -111,18 +114,41 @@ export function applyChange(entry: TopicEntry, change: Change): void {
       scope.paused = { value: change.paused, version }
       break
     case 'set':
-      if (entry.layout !== undefined) checkFixed(entry, change.values, change.channel)
-      for (const [name, value] of Object.entries(change.values)) {
-        scope.settings[name] = { value, version }
-      }
-      if (change.channel === undefined) removeImplied(entry, change.values)
-      else if (isNew && change.isOfFirstQueue)
-        channelIn(entry, change.channel)!.isOfFirstQueue = true
+      if (widthOf(entry.layout) > 1) checkKeys(entry, change.values, change.channel)
+      if (change.channel === undefined) setOnTopic(entry, change.values)
+      else assign(scope, change.values, version)
+      if (isNew && change.isOfFirstQueue) channelIn(entry, change.channel)!.isOfFirstQueue = true
       break
     case 'empty':
     case 'seek':
       entry.operations = [...entry.operations, { value: change, version }].slice(-MAX_OPERATIONS)
   }
+}
+
+function assign(scope: Scope, values: Settings, version: number): void {
+  for (const [name, value] of Object.entries(values)) scope.settings[name] = { value, version }
+}
+
+/** @throws {ChangeRefused} */
+function setOnTopic(entry: TopicEntry, given: Settings): void {
+  const { layout, version } = entry
+  const { partitions, ...others } = given
+  const isTurnedOff = layout !== undefined && partitions !== undefined && !partitions
+  if (isTurnedOff && widthOf(layout) > 1)
+    throw new ChangeRefused('partitions: cannot be turned off; the lowest count is 1')
+  const isRekeyed = ['order_by', 'dedupe_by'].some((name) => changes(entry, given, name))
+  // A topic with one partition is not divided, which is what such a request asks for.
+  assign(entry, isTurnedOff ? others : given, version)
+  removeImplied(entry, given)
+  if (layout?.partitions.length !== 1 || !isRekeyed) return
+  if (Object.keys(layout.formerCounts ?? {}).length > 0)
+    entry.layout = { ...layout, rekeyedAt: version }
+  joinNumbers(entry)
+}
+
+/** For a layout in which no key can move. */
+function joinNumbers(entry: TopicEntry): void {
+  if (splitsNumbers(entry)) entry.layout = { ...entry.layout!, joinsNumbers: true }
 }
 
 /** On one node, a channel without a value of its own would get these values of its topic. */
@@ -173,42 +199,51 @@ function effective(settings: Settings, name: string): RawValue {
   return settings[name] ?? row.write(row.default)
 }
 
-/** @throws {ChangeRefused} */
-export function checkFixed(entry: TopicEntry, values: Settings, channel?: string): void {
+/** Whether `values` have another value for a setting than the topic has. */
+function changes(entry: TopicEntry, values: Settings, name: string): boolean {
+  return name in values && effective(values, name) !== effective(settingsOf(entry), name)
+}
+
+/**
+ * Refuses to change the {@link KEY_SETTINGS}, and to give a channel another order than its topic.
+ *
+ * @param when ends the error's sentence.
+ * @throws {ChangeRefused}
+ */
+export function checkKeys(
+  entry: TopicEntry,
+  values: Settings,
+  channel?: string,
+  when = 'while the topic has several partitions; set partitions=1 first',
+): void {
   const current = settingsOf(entry)
-  for (const name of FIXED_SETTINGS) {
-    if (!Object.hasOwn(values, name) || (channel !== undefined && values[name] === null)) continue
-    if (effective(values, name) === effective(current, name)) continue
+  for (const name of KEY_SETTINGS.filter((one) => changes(entry, values, one))) {
+    if (channel !== undefined) {
+      if ((values[name] ?? 'off') === 'off') continue
+      throw new ChangeRefused(`order_by: ${channelOrderRule(effective(current, name))} ${when}`)
+    }
     // The default only routes by id, so giving it up moves nothing.
     const isDefault = current[name] === undefined && current['track_ids'] !== 'yes'
     if (name === 'dedupe_by' && values[name] === 'off' && isDefault) continue
-    if (name === 'order_by' && channel !== undefined) {
-      if (values[name] === 'off') continue
-      throw new ChangeRefused(`order_by: ${channelOrderRule(effective(current, name))}`)
-    }
-    if (name === 'partitions') {
-      throw new ChangeRefused('partitions: cannot be turned off until the topic is deleted')
-    }
-    throw new ChangeRefused(
-      `${name}: is fixed at ${effective(current, name)} until the partitioned topic is deleted`,
-    )
+    throw new ChangeRefused(`${name}: is fixed at ${effective(current, name)} ${when}`)
   }
 }
 
 function channelOrderRule(topicOrder: RawValue): string {
-  const choice = topicOrder === 'off' ? '' : ', or off'
-  return `a channel of a partitioned topic must use the topic's order_by=${topicOrder}${choice}`
+  const choice = topicOrder === 'off' ? '' : ' or off'
+  return `a channel must use the topic's order_by=${topicOrder}${choice}`
 }
 
-/** A channel's settings without an `order_by` of its own, unless that is `off`: another key would span partitions. */
-export function withoutOwnOrder(settings: Settings): Settings {
+/** The settings that a channel can have. With several partitions, a key of its own would span them. */
+export function allowedIn(layout: Layout | undefined, settings: Settings): Settings {
   const { order_by: own, ...others } = settings
-  return own === 'off' ? settings : others
+  return widthOf(layout) <= 1 || own === 'off' ? settings : others
 }
 
 /** Adds a channel that a node had before the topic was partitioned. */
 export function addLocalChannel(entry: TopicEntry, channel: LocalChannel): void {
-  const values = differingFrom(channelIn(entry, channel.name), withoutOwnOrder(channel.settings))
+  const allowed = allowedIn(entry.layout, channel.settings)
+  const values = differingFrom(channelIn(entry, channel.name), allowed)
   applyChange(entry, { kind: 'set', channel: channel.name, values })
   markImplied(channelIn(entry, channel.name)!, channel.implied ?? [])
   takePause(entry, channel.isPaused, channel.name)
@@ -267,34 +302,56 @@ export function partition(
   plan: Partitioning,
   existing: readonly Partition[] = [],
 ): void {
-  const { local } = plan
-  const values = { ...settingsOf(entry), ...local.settings, ...plan.values }
-  checkChannelOrders(values, local.channels)
-  applyChange(entry, { kind: 'set', values: { ...differingFrom(entry, values), ...plan.values } })
-  takePause(entry, local.isPaused)
-  for (const channel of local.channels) addLocalChannel(entry, channel)
-  removeImplied(entry, plan.values)
-  for (const { settings } of entry.channels) {
-    if (settings['order_by']?.value !== 'off') delete settings['order_by']
-  }
+  const count = Number(plan.values['partitions'])
+  const local = count === 1 ? withoutConfigured(plan.local) : plan.local
+  if (count > 1)
+    checkChannelOrders({ ...settingsOf(entry), ...local.settings, ...plan.values }, local.channels)
+  takeTopic(entry, local, plan.values)
+  if (count > 1) removeChannelOrders(entry)
   setOutside(entry, plan.outside ?? [])
-  const count = Number(values['partitions'])
   const all = atLeast(entry, count, plan, existing)
   const retired = all.length > count && { retired: all.slice(count) }
   entry.layout = { generation: entry.version, partitions: all.slice(0, count), ...retired }
-  if (splitsNumbers(entry)) entry.layout = { ...entry.layout, joinsNumbers: true }
+  joinNumbers(entry)
 }
 
-/** Checks that a topic with these settings and channels can be partitioned. @throws {ChangeRefused} */
+/** One partition follows the configuration file, so the catalog must not hide that file's values. */
+function withoutConfigured(topic: LocalTopic): LocalTopic {
+  const own = Object.entries(topic.settings).filter(([name]) => !topic.configured?.includes(name))
+  return { ...topic, settings: Object.fromEntries(own) }
+}
+
+/** @param given the values of the request, which precede those of `local`. */
+function takeTopic(entry: TopicEntry, local: LocalTopic, given: Settings): void {
+  applyChange(entry, { kind: 'set', values: { ...differingFrom(entry, local.settings), ...given } })
+  takePause(entry, local.isPaused)
+  for (const channel of local.channels) addLocalChannel(entry, channel)
+  removeImplied(entry, given)
+}
+
+function removeChannelOrders({ channels }: TopicEntry): void {
+  for (const { settings } of channels) {
+    if (settings['order_by']?.value !== 'off') delete settings['order_by']
+  }
+}
+
+/** Checks that a topic with these settings and channels can have several partitions. @throws {ChangeRefused} */
 export function checkChannelOrders(values: Settings, channels: readonly LocalChannel[]): void {
   const orderBy = effective(values, 'order_by')
   for (const { name, settings } of channels) {
     const own = settings['order_by'] ?? orderBy
     if (own === orderBy || own === 'off') continue
     throw new ChangeRefused(
-      `partitions: channel ${name} has order_by=${own}, but ${channelOrderRule(orderBy)}`,
+      `partitions: channel ${name} has order_by=${own}, but with several partitions ${channelOrderRule(orderBy)}`,
     )
   }
+}
+
+/** Gives a topic with one partition the keys that several will follow. Call before {@link finishResize}. */
+export function fixKeys(entry: TopicEntry, topic: LocalTopic, keys: Settings): void {
+  entry.layout = { ...entry.layout!, resize: undefined }
+  takeTopic(entry, topic, keys)
+  removeChannelOrders(entry)
 }
 
 /** The topic's partitions, and new ones in the least used shards if it has fewer than `count`. */
@@ -336,11 +393,12 @@ export function setResize(entry: TopicEntry, layout: Layout, resize: Resize | un
   entry.layout = { ...layout, generation: entry.version, resize }
 }
 
-/** Resumes publishes with the new count. No key may be pending. */
-export function finishResize(entry: TopicEntry, layout: Layout, placement: Placement): void {
+/** Resumes publishes with the new count. No key may be pending. @param paused the layout that began the pause. */
+export function finishResize(entry: TopicEntry, paused: Layout, placement: Placement): void {
   const { version } = entry
-  assert(layout.resize !== undefined, `publishes to ${entry.name} are not paused`)
-  const { count } = layout.resize
+  const layout = entry.layout!
+  assert(paused.resize !== undefined, `publishes to ${entry.name} are not paused`)
+  const { count } = paused.resize
   const all = atLeast(entry, count, placement)
   const migrates = splitsNumbers(entry)
   if (count !== layout.partitions.length) entry.settings['partitions'] = { value: count, version }
@@ -351,5 +409,6 @@ export function finishResize(entry: TopicEntry, layout: Layout, placement: Place
     formerCounts: { ...layout.formerCounts, [layout.partitions.length]: version },
     ...((layout.joinsNumbers ?? migrates) && { joinsNumbers: true }),
     ...((layout.hadSplitNumbers ?? migrates) && { hadSplitNumbers: true }),
+    ...(layout.rekeyedAt !== undefined && { rekeyedAt: layout.rekeyedAt }),
   }
 }

@@ -105,6 +105,7 @@ const LAYOUT = object<Layout>({
   formerCounts: 'formerCounts',
   joinsNumbers: 'joinsNumbers',
   hadSplitNumbers: 'hadSplitNumbers',
+  rekeyedAt: 'rekeyedAt',
   resize: ['resize', object<Resize>({ count: 'count', untilMs: 'untilMs', pauseMs: 'pauseMs' })],
   isRestoring: 'isRestoring',
   deleteRequests: 'deleteRequests',

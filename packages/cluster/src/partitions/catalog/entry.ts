@@ -12,8 +12,14 @@ export const CATALOG_FORMAT = 1
 /** This shard has a log of each unpartitioned topic that has schedules. */
 export const SCHEDULES_SHARD = 0
 
-/** These decide where a message goes and whether it is a duplicate. */
-export const FIXED_SETTINGS = ['partitions', 'order_by', 'dedupe_by', 'dedupe_count']
+/** With several partitions, these decide where a message goes and whether it is a duplicate. */
+export const KEY_SETTINGS: readonly string[] = ['order_by', 'dedupe_by', 'dedupe_count']
+
+/** The settings that an ordinary change cannot alter while a topic has this many partitions. */
+export function fixedSettings(count: number): readonly string[] {
+  if (count === 0) return []
+  return count === 1 ? ['partitions'] : ['partitions', ...KEY_SETTINGS]
+}
 
 export interface Versioned<T> {
   readonly value: T
@@ -22,7 +28,7 @@ export interface Versioned<T> {
 
 export interface Setting extends Versioned<RawValue> {
   /**
-   * Set on a channel's value that nobody chose: partitioning added it, so that the channel behaves as
+   * Set on a channel's value that nobody chose: several partitions need it, so that the channel behaves as
    * before. It yields to a declaration, and to the next value that is set for the topic.
    */
   readonly isImplied?: true | undefined
@@ -70,6 +76,8 @@ export interface Layout {
   readonly joinsNumbers?: true | undefined
   /** Set if one of the {@link formerCounts} may have been used without {@link joinsNumbers}. */
   readonly hadSplitNumbers?: true | undefined
+  /** The version that last changed `order_by` or `dedupe_by`. Under the {@link formerCounts} before it, an id may be in any partition. */
+  readonly rekeyedAt?: number | undefined
   /** Set while publishes are paused for a change of the count. */
   readonly resize?: Resize | undefined
   /** Set while `tsq restore` has not written every partition. Publishes are refused, or they would overtake the restored messages. */
@@ -89,6 +97,11 @@ export interface Resize {
 /** By number, the retired ones too. Empty unless the topic is partitioned. */
 export function allPartitions(layout: Layout | undefined): Partition[] {
   return [...(layout?.partitions ?? []), ...(layout?.retired ?? [])]
+}
+
+/** How many partitions take publishes, or are about to, whichever is more. */
+export function widthOf(layout: Layout | undefined): number {
+  return Math.max(layout?.partitions.length ?? 0, layout?.resize?.count ?? 0)
 }
 
 /** Something that a partitioned topic's logs do once. */

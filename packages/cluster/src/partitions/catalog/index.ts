@@ -6,4 +6,4 @@ export type { Definition, Run, ScheduleEntry, Tenure } from './schedule-entry.ts
 export { Deadline } from '../deadline.ts'
 export { pause, retryForever } from '../../replication/retry.ts'
 export type { CatalogStore, StoredValue } from '../../replication/transport.ts'
-export { FIXED_SETTINGS } from './entry.ts'
+export { fixedSettings, KEY_SETTINGS } from './entry.ts'

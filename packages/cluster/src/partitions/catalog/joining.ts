@@ -14,7 +14,7 @@ import type { ChannelName } from '@tsq/protocol'
 
 import type { Catalog } from './catalog.ts'
 import { applyChange, beginChange, type LocalScope, type LocalTopic } from './changes.ts'
-import { channelIn, FIXED_SETTINGS, settingsOf, type TopicEntry } from './entry.ts'
+import { channelIn, fixedSettings, settingsOf, type TopicEntry, widthOf } from './entry.ts'
 
 /** Call before the replicated topics are opened. It can be repeated. @throws errors of NATS or the disk. */
 export async function shareQueues(broker: Broker, catalog: Catalog): Promise<void> {
@@ -70,7 +70,7 @@ function share(entry: TopicEntry, channel: ChannelName | undefined, local: Local
     .filter((name) => declaredHere[name] === declared[name] && !(name in local.settings))
     .map((name) => [name, null] as const)
   const values = [...Object.entries(offered), ...removed].filter(
-    ([name]) => !(name in byOperator) && !(entry.layout && FIXED_SETTINGS.includes(name)),
+    ([name]) => !(name in byOperator) && !fixedSettings(widthOf(entry.layout)).includes(name),
   )
   applyChange(entry, { kind: 'set', channel, values: Object.fromEntries(values) })
   if (local.isPaused) applyChange(entry, { kind: 'pause', channel, paused: true })

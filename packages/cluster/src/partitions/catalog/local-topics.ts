@@ -161,12 +161,14 @@ export class LocalTopics implements CatalogHooks {
   /** A topic's settings from every source, its channels and its pauses. Does not create it. */
   describe(name: TopicName): Partitioning['local'] {
     const topic = this.#broker.find(name)
-    const { settings, own, from } = this.#broker.settingsOf(name).view()
+    const ofTopic = this.#broker.settingsOf(name)
+    const { settings, own, from } = ofTopic.view()
     const isSet = ([setting]: [string, unknown]): boolean =>
       Object.hasOwn(own, setting) || Object.hasOwn(from, setting)
     return {
       // The overrides also say which values an application has declared.
       settings: { ...own, ...Object.fromEntries(Object.entries(settings).filter(isSet)) },
+      configured: Object.keys(from).filter((one) => ofTopic.configured(one) === settings[one]),
       isPaused: topic?.isPaused === true,
       channels: topic === undefined ? [] : durableChannels(topic),
     }

@@ -7,7 +7,7 @@ import type { ChannelName } from '@tsq/protocol'
 
 import type { Catalog } from './catalog.ts'
 import { applyChange, beginChange, type Change, type LocalScope, NEVER_SET } from './changes.ts'
-import { channelIn, FIXED_SETTINGS, type TopicEntry } from './entry.ts'
+import { channelIn, fixedSettings, type TopicEntry, widthOf } from './entry.ts'
 import { describeClosed } from './joining.ts'
 
 /** What a node has, and the entry of a partitioned topic lacks. */
@@ -15,7 +15,7 @@ interface Missing {
   readonly changes: Change[]
   /** For the log, the values in {@link changes}. */
   readonly kept: string[]
-  /** Likewise, those that a partitioned topic can no longer take. */
+  /** Likewise, those that the topic's partitions have fixed. */
   readonly refused: string[]
 }
 
@@ -76,7 +76,7 @@ function collect(
     const shared = scope.settings[name]
     if (name === DECLARED || shared?.value === value) continue
     const text = `${name}=${value}${where}`
-    if (FIXED_SETTINGS.includes(name)) {
+    if (fixedSettings(widthOf(entry.layout)).includes(name)) {
       refused.push(text)
     } else if ((shared?.version ?? 0) <= applied) {
       changes.push({ kind: 'set', channel, values: { [name]: value } })

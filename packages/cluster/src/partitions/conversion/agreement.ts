@@ -2,7 +2,8 @@
 
 import { DECLARED, withoutAssumedScope } from '@tsq/broker'
 
-import type { LocalChannel, LocalScope, LocalTopic, Settings } from '../catalog/changes.ts'
+import type { LocalScope, LocalTopic, Settings } from '../catalog/changes.ts'
+import { withImplied } from '../fixed-keys.ts'
 import type { Member } from './messages.ts'
 
 export interface Agreement {
@@ -46,7 +47,14 @@ export function agreementAmong(voters: readonly Member[], given: Settings): Agre
     differences.push(...differencesIn(`channel ${name}`, opinions, {}))
     return { name, ...unionOf(opinions) }
   })
-  return { topic: { ...unionOf(topics), channels }, differences }
+  const union = unionOf(topics)
+  const configured = Object.keys(union.settings).filter((name) =>
+    topics.every(
+      ({ scope }) =>
+        scope.configured?.includes(name) && scope.settings[name] === union.settings[name],
+    ),
+  )
+  return { topic: { ...union, channels, configured }, differences }
 }
 
 /** A node without messages counts only if it has had some, and has a setting or a pause to lose. */
@@ -80,22 +88,6 @@ function differencesIn(subject: string, opinions: readonly Opinion[], given: Set
   ]
 }
 
-const orderOf = ({ settings }: LocalScope): unknown => settings['order_by'] ?? 'off'
-
-/**
- * Partitions are chosen by the topic's key, while a queue on one node has its order on its channel.
- * This moves such an order to the topic, and leaves the other channels without one.
- */
-export function withOrderOnTopic(topic: LocalTopic): LocalTopic {
-  const ordered = topic.channels.find((channel) => orderOf(channel) !== 'off')
-  if (ordered === undefined || orderOf(topic) !== 'off') return topic
-  return {
-    ...topic,
-    settings: { ...topic.settings, order_by: ordered.settings['order_by']! },
-    channels: topic.channels.map((one) => withImplied(one, 'order_by', 'off')),
-  }
-}
-
 /** A `rate` counts on each node by default, so it would multiply when one log becomes several. */
 export function withRatesForCluster(topic: LocalTopic): LocalTopic {
   if ('rate_scope' in topic.settings) return topic
@@ -113,13 +105,6 @@ export function withRatesForCluster(topic: LocalTopic): LocalTopic {
         : one,
     ),
   }
-}
-
-/** A value that the channel has already stays as it is. */
-function withImplied(channel: LocalChannel, name: string, value: string): LocalChannel {
-  const { settings, implied = [] } = channel
-  if (name in settings) return channel
-  return { ...channel, settings: { [name]: value, ...settings }, implied: [...implied, name] }
 }
 
 export function askToAgree(difference: string): string {

@@ -22,7 +22,7 @@ import {
 } from '../catalog/changes.ts'
 import {
   emptyEntry,
-  FIXED_SETTINGS,
+  fixedSettings,
   outcomeOf,
   type Partition,
   SCHEDULES_SHARD,
@@ -31,10 +31,11 @@ import {
 } from '../catalog/entry.ts'
 import { retryForQuorum } from '../deadline.ts'
 import { ChangeRefused, ResizeFailed } from '../errors.ts'
+import { fixesKeys, isOrdered, withFixedKeys } from '../fixed-keys.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { placement } from '../owners.ts'
 import { withStreams } from '../shard-streams.ts'
-import { agreementOf, askToAgree, withOrderOnTopic, withRatesForCluster } from './agreement.ts'
+import { agreementOf, askToAgree, withRatesForCluster } from './agreement.ts'
 import { type Commit, commitConversion } from './entry-changes.ts'
 import type { Destination, Member, Step, StepRequest } from './messages.ts'
 import { ask, freeShards, obstaclesTo, type Source, sourcesOf } from './survey.ts'
@@ -62,6 +63,7 @@ export class PlanOutdated extends Error {}
 
 /** The topic as the catalog should have it. @throws {ResizeFailed}, {ChangeRefused} */
 export function agreedTopic(
+  { peers }: OperationsContext,
   members: readonly Member[],
   values: Settings,
   isStrict: boolean,
@@ -70,20 +72,17 @@ export function agreedTopic(
   if (topic === undefined) throw new ResizeFailed('the topic was deleted')
   if (isStrict && differences.length > 0)
     throw new ResizeFailed(differences.map(askToAgree).join('; '))
-  const agreed = 'order_by' in values ? topic : withOrderOnTopic(topic)
-  checkChannelOrders({ ...agreed.settings, ...values }, agreed.channels)
+  const isFixed = fixesKeys(peers, Number(values['partitions']))
+  const agreed = isFixed ? withFixedKeys(topic, values) : topic
+  if (isFixed) checkChannelOrders({ ...agreed.settings, ...values }, agreed.channels)
   if (isStrict && isOrdered(agreed, values) && hasOrderToKeep(members))
     checkBacklogs(sourcesOf(members).filter(({ isDraining }) => !isDraining))
   return agreed
 }
 
-function isOrdered({ settings }: LocalTopic, values: Settings): boolean {
-  return ({ ...settings, ...values }['order_by'] ?? 'off') !== 'off'
-}
-
 /** False if only the request brings an order. */
 function hasOrderToKeep(members: readonly Member[]): boolean {
-  return members.some(({ report: { topic } }) => topic && isOrdered(withOrderOnTopic(topic), {}))
+  return members.some(({ report: { topic } }) => topic && isOrdered(topic))
 }
 
 /** @param left the logs of an ordered topic that keep a backlog. @throws {ResizeFailed} */
@@ -165,7 +164,8 @@ export class Conversion {
     await this.#join()
     const obstacles = obstaclesTo(this.#context, this.#topic, this.#members)
     if (obstacles.length > 0) throw new Error(obstacles.join('; '))
-    if (!isPartitioned) agreedTopic(this.#members, this.#request.values, this.#request.isStrict)
+    if (!isPartitioned)
+      agreedTopic(this.#context, this.#members, this.#request.values, this.#request.isStrict)
     const prepared = await this.#chooseShards(placed)
     await this.#reach('copy')
     // The small logs have grown while the largest was copied, which must not lengthen the pause.
@@ -293,7 +293,7 @@ export class Conversion {
   async #plan(placed: Placement): Promise<Partitioning> {
     const values = { ...this.#currentValues() }
     const { isStrict } = this.#request
-    if (isOrdered(agreedTopic(this.#members, values, isStrict), values)) {
+    if (isOrdered(agreedTopic(this.#context, this.#members, values, isStrict), values)) {
       const allowed = values['partitions'] === 1 ? 1 : 0
       const left = await this.#drain(allowed)
       if (isStrict && hasOrderToKeep(this.#members)) checkBacklogs(left)
@@ -308,7 +308,7 @@ export class Conversion {
       this.#warnings.push(
         'the topic gets one partition, because more would break the order of its messages',
       )
-    const local = agreedTopic(this.#members, values, isStrict)
+    const local = agreedTopic(this.#context, this.#members, values, isStrict)
     for (const difference of agreementOf(this.#members, values).differences)
       this.#warnings.push(`${difference}. The partitions have one value for all: check it`)
     const spreads = this.#destinations.length === 1 && values['partitions'] !== 1
@@ -322,8 +322,9 @@ export class Conversion {
   /** The requested settings, without those that a later request has set during the copy. */
   #currentValues(): Settings {
     const { settings } = this.#context.catalog.get(this.#topic) ?? this.#before
+    const fixed = fixedSettings(Number(this.#request.values['partitions']))
     const isCurrent = ([name]: [string, unknown]): boolean =>
-      FIXED_SETTINGS.includes(name) || (settings[name]?.version ?? 0) <= this.#requestedAt
+      fixed.includes(name) || (settings[name]?.version ?? 0) <= this.#requestedAt
     return Object.fromEntries(Object.entries(this.#request.values).filter(isCurrent))
   }
 

@@ -9,8 +9,9 @@ import type { LocalTopic } from '../catalog/changes.ts'
 import { emptyEntry, type TopicEntry } from '../catalog/entry.ts'
 import { retryForQuorum } from '../deadline.ts'
 import { ChangeOutdated, ResizeFailed, StillCopying } from '../errors.ts'
+import { fixesKeys, withFixedKeys } from '../fixed-keys.ts'
 import type { OperationsContext } from '../operations-context.ts'
-import { agreementOf, withOrderOnTopic, withRatesForCluster } from './agreement.ts'
+import { agreementOf, withRatesForCluster } from './agreement.ts'
 import type { ConversionRequest } from './conversion.ts'
 import type { Converter } from './converter.ts'
 import type { Member } from './messages.ts'
@@ -67,7 +68,8 @@ export async function prepareFirstPartitions(
     }
   }
   const agreed = agreementOf(found.members, request.values).topic ?? topics.describe(name)
-  const local = 'order_by' in request.values ? agreed : withOrderOnTopic(agreed)
+  const isFixed = fixesKeys(context.peers, Number(request.values['partitions']))
+  const local = isFixed ? withFixedKeys(agreed, request.values) : agreed
   // As in a conversion, but only for `tsq cluster grow`, which promises one node's behaviour.
   const isGrowing = request.isStrict && ifVersion === undefined
   const spreads =

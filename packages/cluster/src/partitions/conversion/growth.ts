@@ -6,6 +6,7 @@ import type { LocalTopic } from '../catalog/changes.ts'
 import { SCHEDULES_SHARD } from '../catalog/entry.ts'
 import { Deadline } from '../deadline.ts'
 import { ChangeRefused, ResizeFailed } from '../errors.ts'
+import { isOrdered } from '../fixed-keys.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { agreementOf, askToAgree } from './agreement.ts'
 import { agreedTopic, inPartitionOrder, laterRunsWarning } from './conversion.ts'
@@ -58,9 +59,9 @@ export async function growthOf(
   if (found === undefined)
     return { ...facts, state: absent.length === 0 ? 'missing' : 'needed', problems }
   try {
-    const agreed = agreedTopic(members, {}, true)
+    const agreed = agreedTopic(context, members, { partitions: count }, true)
     const warnings = [
-      ...((agreed.settings['order_by'] ?? 'off') === 'off' ? [] : orderWarnings(members)),
+      ...(isOrdered(agreed) ? orderWarnings(members) : []),
       ...(count > 1 ? limitWarnings(agreed) : []),
     ]
     return { ...facts, state: 'needed', problems, warnings }

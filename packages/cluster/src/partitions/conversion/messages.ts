@@ -122,6 +122,7 @@ const TOPIC = json.object<LocalTopic>({
   settings: ['settings', SETTINGS],
   isPaused: ['isPaused', json.boolean],
   channels: ['channels', json.array(CHANNEL)],
+  configured: ['configured', json.optional(json.array(json.string))],
 })
 
 export const REPORT = json.object<Report>({

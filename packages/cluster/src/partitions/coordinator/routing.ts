@@ -2,6 +2,8 @@ import {
   type NamedMessage,
   type Position,
   PublishFailure,
+  type RawValue,
+  splitDeclared,
   TopicFull,
   UseAnotherNode,
 } from '@tsq/broker'
@@ -9,7 +11,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import { MessageLocator } from '../calls/message-locator.ts'
 import type { Change } from '../catalog/changes.ts'
-import { channelIn, type TopicEntry } from '../catalog/entry.ts'
+import { channelIn, settingsOf, type TopicEntry } from '../catalog/entry.ts'
 import { seekOf } from '../catalog/seek.ts'
 import { BatchBuffers } from '../forwarding/batch-buffers.ts'
 import { Forwarder } from '../forwarding/forwarder.ts'
@@ -49,7 +51,7 @@ export class Routing implements RouterHost {
   routerOf(entry: TopicEntry): Router | undefined {
     const { name, layout } = entry
     const known = this.#routers.get(name)
-    if (known?.isFor(layout) ?? layout === undefined) return known
+    if (known?.isFor(entry) ?? layout === undefined) return known
     if (known !== undefined) known.isClosed = true
     this.#routers.delete(name)
     if (layout !== undefined) this.#routers.set(name, new Router(entry, layout, this))
@@ -65,6 +67,13 @@ export class Routing implements RouterHost {
 
   tracksIds(topic: TopicName): boolean {
     return this.#context.broker.find(topic)?.intake.tracked !== undefined
+  }
+
+  dedupeByOf(entry: TopicEntry): RawValue | undefined {
+    const stored = settingsOf(entry)
+    const [declared, byOperator] = splitDeclared(stored)
+    const configured = this.#context.broker.topicRules.configured(entry.name, stored)
+    return { ...declared, ...configured, ...byOperator }['dedupe_by']
   }
 
   forwarderOf(shard: number): Forwarder {

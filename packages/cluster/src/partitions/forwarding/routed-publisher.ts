@@ -46,7 +46,7 @@ export interface Routes {
   forwarderOf(shard: number): Forwarder
   targetFor(channel: ChannelName, isReturn?: boolean): Buffer
   /**
-   * The forwarder to the message's partition; undefined for a message with neither a key nor an id.
+   * The forwarder to the message's partition; undefined if there are several, and the message has neither a key nor an id.
    */
   forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder | undefined
   anyForwarder(): Forwarder

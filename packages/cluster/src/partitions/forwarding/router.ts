@@ -8,6 +8,7 @@ import {
   type Position,
   type Publisher,
   PublishFailure,
+  type RawValue,
   type TopicRouter,
 } from '@tsq/broker'
 import {
@@ -37,13 +38,16 @@ const MIXED_NUMBERS =
 
 /** How the topic was routed under an earlier partition count. */
 interface FormerRouting {
-  readonly partitioner: Partitioner
+  /** Undefined if the keys have changed since, so that any of the partitions may have an id. */
+  readonly partitioner: Partitioner | undefined
   readonly count: string
 }
 
 export interface RouterHost {
   readonly idRequests: IdRequests
   tracksIds(topic: TopicName): boolean
+  /** The topic's `dedupe_by`, which may come from the configuration file. Undefined if nobody has stated one. */
+  dedupeByOf(entry: TopicEntry): RawValue | undefined
   /** Why this node refuses all publishes; undefined while it does not. */
   refusal(): PublishFailure | undefined
   forwarderOf(shard: number): Forwarder
@@ -61,6 +65,14 @@ export interface RouterHost {
   onDefect(error: unknown): void
 }
 
+function keysOf({ settings, layout }: TopicEntry): string {
+  return JSON.stringify([
+    settings['order_by']?.value,
+    settings['dedupe_by']?.value,
+    layout?.rekeyedAt,
+  ])
+}
+
 /** Routes the publishes to one generation of a partitioned topic. */
 export class Router implements TopicRouter, Routes {
   readonly name: TopicName
@@ -70,6 +82,7 @@ export class Router implements TopicRouter, Routes {
   /** Set once the topic is deleted or has another layout. */
   isClosed = false
   readonly #host: RouterHost
+  readonly #keys: string
   readonly #routes: readonly { readonly shard: number; readonly forwarder: Forwarder }[]
   readonly #partitioner: Partitioner
   readonly #pause: string | undefined
@@ -91,14 +104,16 @@ export class Router implements TopicRouter, Routes {
   #lastUnkeyed = 0
 
   constructor(entry: TopicEntry, layout: Layout, host: RouterHost) {
-    const { generation, partitions, formerCounts = {}, resize } = layout
-    const { order_by: orderBy = 'off', dedupe_by: stated } = settingsOf(entry)
+    const { generation, partitions, formerCounts = {}, resize, rekeyedAt = 0 } = layout
+    const { order_by: orderBy = 'off', dedupe_by: stored } = settingsOf(entry)
+    const stated = host.dedupeByOf(entry)
     const dedupeBy = stated ?? 'id'
     this.name = entry.name
     this.generation = generation
     this.target = this.targetFor(undefined)
     this.joinsNumbers = layout.joinsNumbers === true
     this.#host = host
+    this.#keys = keysOf(entry)
     this.#routes = partitions.map(({ shard }) => ({ shard, forwarder: host.forwarderOf(shard) }))
     const partitionerOf = (count: number, joinsNumbers = this.joinsNumbers): Partitioner =>
       new Partitioner(count, String(orderBy), String(dedupeBy), joinsNumbers)
@@ -116,8 +131,14 @@ export class Router implements TopicRouter, Routes {
     this.#pause ??= unfinishedRestore(entry)
     this.#shards = allPartitions(layout).map(({ shard }) => shard)
     const formerRules = layout.hadSplitNumbers ? [true, false] : [this.joinsNumbers]
-    this.#former = Object.keys(dedupeBy === 'off' ? {} : formerCounts).flatMap((count) =>
-      formerRules.map((joins) => ({ partitioner: partitionerOf(Number(count), joins), count })),
+    this.#former = Object.entries(dedupeBy === 'off' ? {} : formerCounts).flatMap(
+      ([count, endedAt]): FormerRouting[] =>
+        endedAt < rekeyedAt || stated !== stored
+          ? [{ partitioner: undefined, count }]
+          : formerRules.map((joins) => ({
+              partitioner: partitionerOf(Number(count), joins),
+              count,
+            })),
     )
     this.#probed = this.#former
     const moved = allPartitions(layout).filter(({ movedAt }) => movedAt !== undefined)
@@ -135,13 +156,13 @@ export class Router implements TopicRouter, Routes {
   }
 
   /**
-   * Whether this router routes by the given layout. The generation alone does not tell, because a
-   * conversion can add retired partitions within a generation.
+   * Whether this router routes by the given entry. The generation alone does not tell. Within one, a
+   * conversion can add retired partitions, and a topic with one partition can get other keys.
    */
-  isFor(layout: Layout | undefined): boolean {
-    return (
-      layout?.generation === this.generation && allPartitions(layout).length === this.#shards.length
-    )
+  isFor(entry: TopicEntry): boolean {
+    const { layout } = entry
+    if (layout?.generation !== this.generation) return false
+    return allPartitions(layout).length === this.#shards.length && keysOf(entry) === this.#keys
   }
 
   get sharedIds(): SharedIds | undefined {
@@ -180,16 +201,21 @@ export class Router implements TopicRouter, Routes {
     if (this.#probed.length === 0 && this.#moved.length === 0) return probers
     if (this.#isIdInHeader && headers === body) return probers
     const current = this.#partitioner.partitionOf(source, headers, body, end)
+    if (current === -1) return probers
     for (const shard of this.#moved)
-      if (current !== -1 && shard !== this.#shards[current])
-        probers.push(this.#host.proberOf(shard))
-    for (const { partitioner } of this.#probed) {
-      const former = partitioner.partitionOf(source, headers, body, end)
-      if (former === current) continue
-      const prober = this.#host.proberOf(this.#shards[former]!)
-      if (!probers.includes(prober)) probers.push(prober)
+      if (shard !== this.#shards[current]) probers.push(this.#host.proberOf(shard))
+    for (const { partitioner, count } of this.#probed) {
+      if (partitioner !== undefined)
+        this.#addProber(partitioner.partitionOf(source, headers, body, end), current)
+      else for (let former = 0; former < Number(count); former++) this.#addProber(former, current)
     }
     return probers
+  }
+
+  #addProber(former: number, current: number): void {
+    if (former === current) return
+    const prober = this.#host.proberOf(this.#shards[former]!)
+    if (!this.#probers.includes(prober)) this.#probers.push(prober)
   }
 
   /**
@@ -209,6 +235,7 @@ export class Router implements TopicRouter, Routes {
   }
 
   forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder | undefined {
+    if (this.#routes.length === 1) return this.#routes[0]!.forwarder
     const partition = this.#partitioner.partitionOf(source, headers, body, end)
     return partition === -1 ? undefined : this.#routes[partition]!.forwarder
   }

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { backUp, restore } from '../../cluster-backup/support.ts'
 import { joinedWorld, QUEUE, World } from './world.ts'
 
 async function respond(world: World, verb: string): Promise<void> {
@@ -58,57 +57,6 @@ test("a second channel can declare the order later, but not against an operator'
   const { settings, warnings } = await world.declare(world.b, { order_by: 'key' })
   assert.equal(settings['order_by'], 'off')
   assert.match(warnings.join(), /an operator has set order_by=off/)
-})
-
-/** A grown queue with an order, and three more channels. An operator has turned the order off for `chosen`. */
-async function grownWithChannels(): Promise<World> {
-  const world = await World.start({ order_by: 'key' })
-  await world.add(world.a, 1)
-  for (const channel of ['plain', 'chosen', 'later'])
-    await world.must(world.a, `POST /channel/create?topic=q&channel=${channel}`)
-  await world.must(world.a, 'PUT /topic/settings?topic=q&channel=chosen', { order_by: 'off' })
-  await world.join()
-  await world.grow()
-  await world.must(world.b, 'PUT /topic/settings?topic=q&channel=later', { order_by: 'off' })
-  return world
-}
-
-async function ordersIn(world: World): Promise<unknown[]> {
-  const orders: unknown[] = []
-  for (const channel of ['plain', 'chosen', 'later']) {
-    const { settings } = await world.must(world.b, `GET /topic/settings?topic=q&channel=${channel}`)
-    orders.push(settings['order_by'])
-  }
-  return orders
-}
-
-test("setting the topic's order reaches the channels for which no operator has turned it off", async () => {
-  const world = await grownWithChannels()
-  await world.declare(world.b, { order_by: 'key' })
-  await world.set({ retain_for: '1h' })
-  assert.deepEqual(await ordersIn(world), ['off', 'off', 'off'])
-  await world.set({ order_by: 'key' })
-  assert.deepEqual(await ordersIn(world), ['key', 'off', 'off'])
-})
-
-test('a declared order reaches the same channels', async () => {
-  const world = await grownWithChannels()
-  for (const channel of ['plain', 'chosen', 'later']) {
-    const line = `PUT /channel/declare?topic=q&channel=${channel}&queue=true`
-    await world.must(world.b, line, { settings: { order_by: 'key' } })
-  }
-  assert.deepEqual(await ordersIn(world), ['key', 'off', 'off'])
-})
-
-test("setting the topic's order reaches the same channels after a restore", async () => {
-  const world = await grownWithChannels()
-  const { file } = await backUp(world.cluster)
-  await world.must(world.b, 'POST /topic/delete?topic=q&cluster=true')
-  assert.deepEqual((await restore(world.cluster, file)).problems, [])
-  await world.cluster.timeline.pass(10_000)
-  assert.deepEqual(await ordersIn(world), ['off', 'off', 'off'])
-  await world.set({ order_by: 'key' })
-  assert.deepEqual(await ordersIn(world), ['key', 'off', 'off'])
 })
 
 test('a default does not partition a queue of which its node hears only meanwhile', async () => {
