@@ -103,7 +103,7 @@ test('the other nodes get the configuration of the topics that stay', async (t) 
 
   const several = await grow('--dry-run --partitions=2 two')
   assert.equal(several.code, 1, several.text)
-  assert.match(several.text, /two cannot move: .*order_by/)
+  assert.match(several.text, /two: INVALID_SETTING partitions: channel b has order_by/)
 
   const { code, text } = await grow()
   assert.equal(code, 0, text)
