@@ -84,7 +84,7 @@ test('ids and order hold across the cluster, through the loss of a node', async 
     authSecret: SECRET,
     tls: { ca: TEST_CERT },
   })
-  assert.equal((await admin.topicSettings('mail')).nodes[0]!.settings['partitions'], '6')
+  assert.equal((await admin.topicSettings('mail')).nodes[0]!.settings['partitions'], '1')
 
   await using reordered = open('mail', { orderBy: 'key' })
   await reordered.ready()

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { test, type TestContext } from 'node:test'
 
 import { ReplicatedCluster } from '@tsq/testing/cluster'
-import { Admin, Queue } from 'tsq'
+import { Queue } from 'tsq'
 
 import { buildNatsServer } from '../../build.ts'
 import { prepareOrSkip } from '../../skip.ts'
@@ -38,10 +38,6 @@ test('a queue works with one HTTP address for all nodes, and TCP to one of them'
   const ids = Array.from({ length: 12 }, (_, i) => `job-${i}`)
   for (const id of ids) await queue.add(0, { id, delay: '1h' })
 
-  await cluster.until('each node leads two partitions', async () => {
-    const leaders = await cluster.leaders('mail')
-    return cluster.nodes.every((node) => leaders.filter((one) => one === node).length === 2)
-  })
   urls.length = 0
   for (const id of ids) assert.equal((await queue.find(id))?.state, 'delayed')
   assert.equal(await queue.find('unknown'), undefined)
@@ -53,9 +49,6 @@ test('a queue works with one HTTP address for all nodes, and TCP to one of them'
   const second = await queue.list({ after: first.next })
   assert.deepEqual([...first.jobs, ...second.jobs].map(({ id }) => id).toSorted(), ids.toSorted())
   assert.ok(first.complete && second.complete)
-  using admin = new Admin({ lookupd: cluster.lookupd.httpAddress })
-  const { messages } = await admin.listMessages('mail', 'workers')
-  assert.ok(new Set(messages.map(({ node }) => node)).size > 1)
 
   await queue.pause()
   assert.equal(await queue.isPaused(), true)

@@ -73,7 +73,6 @@ export interface ApplicationOptions {
 }
 
 export class Application {
-  addsLongJobs = true
   addsOnlyLongMail = false
   readonly jobs: Job[] = []
   readonly returnsMs: number[] = []
@@ -334,7 +333,7 @@ export class Application {
         kind === 'delayed' ? `own-${this.jobs.length}` : `key-${random.below(KEYS)}`,
       )
       const slow = `slow-${random.below(LONG_KEYS)}`
-      if (this.addsLongJobs && !this.pending.some(({ key }) => key === slow)) {
+      if (!this.pending.some(({ key }) => key === slow)) {
         await add(this.#queue, 'long', slow, this.#drawMs(random, LONG_MS))
         await add(this.#queue, 'short', slow)
       }

@@ -100,21 +100,13 @@ export async function grow(stage: Stage, options: SiteOptions): Promise<void> {
   for (const machine of site.machines.slice(1)) stage.httpClients.start(machine)
   stage.discoveryFromMs = performance.now()
   await workload.startDiscovery()
-  // A long job would outlast the pause for a change of the partition count.
-  application.addsLongJobs = false
   await application.useCluster()
   for (const name of WORKERS) await deployWorker(stage, name)
   await stage.untilRecovered()
   await stage.tsq('channel', 'unset', TOPIC, 'discovery', 'alert_after')
 
-  await until(
-    'the long jobs have ended',
-    () => application.pending.every(({ kind }) => kind !== 'long'),
-    RECOVERY,
-  )
-  for (const topic of REPLICATED_TOPICS)
+  for (const topic of [TOPIC, PARTITIONED_TOPIC])
     await stage.tsq('topic', 'set', '--max-pause=20s', topic, 'partitions=6')
-  application.addsLongJobs = true
   await stage.untilRecovered()
 }
 

@@ -86,10 +86,9 @@ export const OPERATIONS: Steps = {
     await until(`${machine.nsqd.name} has the change`, hasChange, RECOVERY)
   },
 
-  /** The long jobs of `jobs` would outlast the pause. */
   async resize(stage, random) {
     const count = `partitions=${random.between(3, 12)}`
-    await stage.tsq('topic', 'set', '--max-pause=20s', random.pick([TOPIC, 'mail']), count)
+    await stage.tsq('topic', 'set', '--max-pause=20s', TOPIC, count)
   },
 
   async pause(stage, random) {

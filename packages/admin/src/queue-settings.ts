@@ -13,8 +13,8 @@ export const DEFAULTS = {
   dedupe_for: '1h',
 }
 /**
- * Partitions make an id unique in the whole cluster. nsqd applies them only with replication, and
- * asking for them costs each declaration a request for the topic's statistics.
+ * A partition makes the queue one log for the whole cluster. nsqd applies it only with replication, and
+ * asking for it costs each declaration a request for the topic's statistics.
  */
-export const SERVER_DEFAULTS = { ...DEFAULTS, partitions: 6 }
+export const SERVER_DEFAULTS = { ...DEFAULTS, partitions: 1 }
 export const REQUIRED = { dedupe_by: 'id', track_ids: 'yes' }

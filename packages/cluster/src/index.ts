@@ -26,6 +26,7 @@ export {
   SCHEDULES_SHARD,
   joinedEpochs,
   settingsOf,
+  type TopicEntry,
   unfinishedRestore,
 } from './partitions/catalog/entry.ts'
 export { seekOf } from './partitions/catalog/seek.ts'

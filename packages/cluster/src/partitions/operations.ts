@@ -21,6 +21,7 @@ import {
   type TopicEntry,
 } from './catalog/entry.ts'
 import { checkUnprotected } from './catalog/protection.ts'
+import { checkQueueCount } from './catalog/queue.ts'
 import { Converter } from './conversion/converter.ts'
 import { type Prepared, prepareFirstPartitions } from './conversion/first-partitions.ts'
 import { type Growth, growthOf } from './conversion/growth.ts'
@@ -100,6 +101,7 @@ export class Operations {
     const { requestId = this.#newRequestId(), maxPauseMs = PAUSE_MS.default } = options
     const { catalog, clock, quorumTimeoutMs, signal } = this.#context
     const values = change.kind === 'set' ? change.values : {}
+    checkQueueCount(catalog.get(name), Number(values['partitions']))
     let before = catalog.get(name)?.layout
     let prepared: Prepared | undefined
     let { ifVersion } = options
@@ -172,6 +174,7 @@ export class Operations {
     const { count, isDryRun, maxPauseMs = PAUSE_MS.default } = options
     checkPartitionable(name)
     if (count === 0) return shareTopic(this.#context, name, isDryRun)
+    checkQueueCount(this.#context.catalog.get(name), count)
     const values = { partitions: count }
     if (isDryRun || !this.#converter.has(name)) {
       const growth = await growthOf(this.#context, name, count)
@@ -201,6 +204,7 @@ export class Operations {
    * @throws {ChangeRefused}
    */
   checkSettings(name: TopicName, values: Partitioning['values']): void {
+    checkQueueCount(this.#context.catalog.get(name), Number(values['partitions']))
     if (!this.fixesKeys(Number(values['partitions']))) return
     const { settings, channels } = this.#context.topics.describe(name)
     checkChannelOrders({ ...settings, ...values }, channels)

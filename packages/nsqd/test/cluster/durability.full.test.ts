@@ -179,7 +179,7 @@ for (const [cause, flags] of [
 test('a declared queue is replicated and partitioned, unless it states a lower level', async () => {
   const target = `/channel/declare?topic=${TOPIC}&channel=c&queue=true`
   const usual = await (await threeNodes()).put(target, {})
-  assert.deepEqual([usual.durability, usual.settings.partitions], ['replicated', 6])
+  assert.deepEqual([usual.durability, usual.settings.partitions], ['replicated', 1])
   const local = await (await threeNodes()).put(target, { settings: { durability: 'synced' } })
   assert.deepEqual([local.durability, local.settings.partitions], ['synced', 0])
 })
@@ -196,8 +196,8 @@ test('a change that creates a topic with an order or ids partitions it, unless i
   const { put } = await threeNodes({})
   const countOf = async (topic: string, values: object) =>
     (await put(`/topic/settings?topic=${topic}`, values)).settings.partitions
-  assert.equal(await countOf('ordered', { order_by: 'json:/key' }), 6)
-  assert.equal(await countOf('unique', { dedupe_by: 'json:/id' }), 6)
+  assert.equal(await countOf('ordered', { order_by: 'json:/key' }), 1)
+  assert.equal(await countOf('unique', { dedupe_by: 'json:/id' }), 1)
   assert.equal(await countOf('declined', { order_by: 'json:/key', partitions: 0 }), 0)
   assert.equal(await countOf('plain', { max_attempts: 3 }), 0)
   const { settings, warnings } = await put('/topic/settings?topic=plain', { order_by: 'json:/key' })
@@ -206,6 +206,6 @@ test('a change that creates a topic with an order or ids partitions it, unless i
   const consumer = '/channel/declare?topic=events&channel=c&events=true'
   assert.equal(
     (await put(consumer, { settings: { order_by: 'json:/key' } })).settings.partitions,
-    6,
+    1,
   )
 })

@@ -3,8 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { queueChannel } from '../migrations/former.ts'
-import { joinedWorld, World } from './growing/world.ts'
+import { joinedWorld, type World } from './growing/world.ts'
 
 const EVENTS = 'topic=e&channel=c'
 const IDS = ['a', 'b', 'c', 'd', 'e', 'f']
@@ -64,17 +63,4 @@ test('a seek keeps the unfinished messages of every partition, unless it asks to
     await world.cluster.timeline.pass(2_000)
     assert.equal(await waiting(), left, query)
   }
-})
-
-test('a rate that was stored without a scope is not multiplied when its queue grows', async () => {
-  const world = await World.start()
-  const former = { ...queueChannel({ rate: 5 }), rate_scope: null }
-  await world.must(world.a, 'PUT /topic/settings?topic=q&channel=c', former)
-  await world.join()
-  const scope = async () =>
-    (await world.must(world.a, 'GET /topic/settings?topic=q&channel=c')).settings['rate_scope']
-  assert.equal(await scope(), 'node')
-  await world.grow(3)
-  await world.cluster.timeline.pass(5_000)
-  assert.equal(await scope(), 'cluster')
 })

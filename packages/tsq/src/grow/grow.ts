@@ -31,7 +31,7 @@ const options = defineOptions({
     default: 1,
     min: 1,
     check: (partitions) => problemsOfSettings({ partitions }, 'topic')[0],
-    doc: 'partition count for the topics that have none yet',
+    doc: 'partition count for the topics that have none yet; a queue can have only one',
   }),
   maxPauseMs: duration({
     flag: 'max-pause',
@@ -64,7 +64,7 @@ const columns: readonly Column<PlannedTopic>[] = [
 export const grow = defineVerb({
   options,
   args: { topic: repeated(argument('a topic to move; by default all that need partitions'), 0) },
-  examples: ['--dry-run', '', '--partitions=6 mail'],
+  examples: ['--dry-run', '', '--partitions=6 clicks'],
   notes: [
     'It moves topics from the nodes of a running, replicated cluster into partitions, with their messages, ids, history, dead letters, records, settings and pauses. See [the guide](../../guides/run/growing.md).',
     'Without names it takes every queue, every topic that sets `order_by`, `dedupe_by`, `retain_for` or `keep_finished`, and the messages that a partitioned topic has outside its partitions. The other topics keep their messages where they are, and all nodes get their channels, settings and pauses.',

@@ -79,7 +79,7 @@ export interface Script {
   readonly orderBy: 'key' | 'json:/key' | undefined
   /** The other settings with which the queue is declared, or the topic is created. */
   readonly settings: SettingsChange
-  /** For partitioned setups; undefined for the default of a queue. */
+  /** For partitioned setups, unless the script is of a queue. */
   readonly partitions: number | undefined
   readonly steps: readonly Step[]
 }
@@ -88,6 +88,10 @@ export interface Script {
 export function messagesOf(step: Step): readonly NewMessage[] {
   if ('message' in step) return [step.message]
   return 'messages' in step ? step.messages : []
+}
+
+export function isOfQueue({ steps }: Script): boolean {
+  return steps.some(({ call }) => call === 'declare')
 }
 
 export function isDelivery({ call }: Step): boolean {

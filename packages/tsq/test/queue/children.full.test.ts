@@ -80,7 +80,7 @@ function mergedOf(count = PAGES): unknown[] {
 }
 
 function grow(setup: SimulatedSetup): Promise<void> {
-  return setup.grow({ call: 'nodesAdded', partitions: 3 } as never)
+  return setup.grow({ call: 'nodesAdded', partitions: 1 } as never)
 }
 
 async function restartNodes(setup: SimulatedSetup): Promise<void> {
@@ -205,12 +205,10 @@ for (const name of ['embedded', 'independent', 'replicated', 'partitioned']) {
     }))
 }
 
-test('a family of many NATS messages reaches its partition, and stays whole in a resize', () =>
-  inSetup(SETUPS['partitioned']!, async (queue, setup, process) => {
+test('a family of many NATS messages reaches its partition', () =>
+  inSetup(SETUPS['partitioned']!, async (queue, _setup, process) => {
     await queue.add('large', familyOf('large', 400))
     for (const id of DOCS) await queue.add(id, familyOf(id))
-    using admin = new Admin(setup.admin)
-    await admin.setTopicSettings('jobs', { partitions: 9 })
     for (const id of DOCS) assert.equal((await queue.add(id, familyOf(id))).status, 'duplicate')
     work(queue, Promise.resolve())
     assert.deepEqual(await resultOf(queue, 'large', process), mergedOf(400))

@@ -62,7 +62,7 @@ for (const [name, { hasFaults, grows }] of Object.entries(SETUPS)) {
       await queue.add(0, { id: 'long', maxRunTime: `${SECONDS.long}s` })
       const seconds = hang(queue, process, 9)
       await process.loop.sleep(10_000)
-      if (grows) await setup.grow({ call: 'nodesAdded', partitions: 3 })
+      if (grows) await setup.grow({ call: 'nodesAdded', partitions: 1 })
       else if (hasFaults) {
         for (const node of [0, 1, 2]) await setup.disturb({ call: 'nodeDown', node, how: 'stop' })
         await setup.disturb({ call: 'nodeUp' })

@@ -1,4 +1,4 @@
-// A queue whose jobs, dead letters and records are spread over the partitions of a simulated cluster.
+// A queue whose jobs, dead letters and records are in a partition of a simulated cluster.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -34,8 +34,7 @@ test('a job is updated, replaced and cancelled whatever its orderBy value', () =
     queue.on('warning', () => undefined)
     for (const id of IDS) {
       await queue.add({ key: `${id} added` }, { id })
-      for (const status of ['added', 'duplicate'])
-        assert.equal((await queue.add({ key: `${id} again` }, { id })).status, status)
+      await assert.rejects(queue.add({ key: `${id} again` }, { id }), { name: 'IdTakenError' })
       assert.equal(await queue.update(id, { data: { key: `${id} updated` } }), 'updated')
       await queue.add({ key: `${id} replaced` }, { id, replace: true, transaction: outbox })
     }

@@ -29,6 +29,7 @@ import { Declaration } from '../../declare/declaration.ts'
 import { impliedPartitions, replicateDeclared } from '../../declare/durability.ts'
 import { areOfQueue, FOR_EVENTS } from '../../declare/implied.ts'
 import type { Values } from '../../declare/merge.ts'
+import { withOnePartition } from '../../declare/one-log.ts'
 import { checkSchedules, type WantedSchedules } from '../../declare/schedules.ts'
 import { queuesBesideNew, secondChannelWarning } from '../../declare/second-channel.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
@@ -135,7 +136,10 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     const mayWarn = areOfQueue(settings) && repeat === undefined && !isDryRun
     const queues = mayWarn ? queuesBesideNew(declaration.topic, channel) : []
     const apply = (): Promise<void> =>
-      declaration.applySettings({ settings, defaults, implied }, isDryRun)
+      declaration.applySettings(
+        withOnePartition({ settings, defaults, implied }, warnings),
+        isDryRun,
+      )
     await (isDryRun ? apply() : changeLogs(host, [topic], apply))
     warnings.push(...secondChannelWarning(declaration.topic, channel, queues))
     if (schedules !== undefined && !isDryRun)

@@ -100,6 +100,7 @@ function withAllChannels(best: NodeAnswer, answers: readonly NodeAnswer[]): Node
 
 /** Retries or reruns a job on one node only: the one with the latest job that has the id. */
 async function runAgain(nodes: Nodes, call: NodeEndedCall): Promise<NodeReply> {
+  if (nodes.isOneLog) return (await search(nodes, call)).reply
   const { reply, node } = await search(nodes, { ...call, dry_run: true })
   if (!isAnswer(reply)) return reply
   const { outcome, job } = reply

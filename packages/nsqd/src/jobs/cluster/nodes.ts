@@ -1,7 +1,7 @@
 // The nodes that a call can ask: all nodes of a replicated cluster, and otherwise this node alone.
 
-import { allPartitions, type NoAnswer } from '@tsq/cluster'
-import { isScheduleCall, type JobCall, type TopicName } from '@tsq/protocol'
+import { allPartitions, type NoAnswer, type TopicEntry } from '@tsq/cluster'
+import { isEphemeralName, isScheduleCall, type JobCall, type TopicName } from '@tsq/protocol'
 
 import { CallError } from '../call-error.ts'
 import type { JobHost, NodeHost } from '../host.ts'
@@ -20,7 +20,9 @@ export interface Node {
 export interface Nodes {
   readonly self: Node
   readonly isReplicated: boolean
-  /** @throws {CallError} 503 if the other nodes cannot be asked. */
+  /** Whether the topic is one partition and nothing else. {@link all} is then only its leader. */
+  readonly isOneLog: boolean
+  /** The nodes that may have a part of the topic. @throws {CallError} 503 if they cannot be asked. */
   all(): readonly Node[]
   /** The leader of a publish id's partition. Undefined unless the id alone determines one. */
   homeOf(publishId: string): { readonly node: Node; readonly shards: readonly number[] } | undefined
@@ -47,6 +49,7 @@ export function loneNode(
   return {
     self,
     isReplicated: false,
+    isOneLog: false,
     all: () => [self],
     homeOf: () => undefined,
     outsiders,
@@ -67,10 +70,12 @@ export class Cluster {
 
   /** Undefined if this node's own reply is all that the caller needs. */
   nodesFor(call: JobCall): Nodes | undefined {
-    const { topic, each_node: asksEachNode } = call
+    const { topic, channel, each_node: asksEachNode } = call
     const host = this.#host
     const { replication } = host
-    if (replication?.isReplicated(topic) === true) return this.#replicated(topic)
+    // The leader may lack an ephemeral channel, which belongs to the node that has declared it.
+    if (replication?.isReplicated(topic) === true)
+      return this.#replicated(topic, !isEphemeralName(channel ?? ''))
     if (asksEachNode === true || (replication === undefined && !host.lookupds.hasDiscovery))
       return undefined
     // Every new schedule needs the answer, whereas only a missing job does.
@@ -83,7 +88,7 @@ export class Cluster {
   /** The nodes of a topic, for a caller that needs them even if this node is the only one. */
   nodesOf(topic: string): Nodes {
     const host = this.#host
-    if (host.replication?.isReplicated(topic) === true) return this.#replicated(topic)
+    if (host.replication?.isReplicated(topic) === true) return this.#replicated(topic, false)
     return loneNode(host, host.addresses.http, () => outsidersOf(host, topic))
   }
 
@@ -96,7 +101,7 @@ export class Cluster {
     return asking
   }
 
-  #replicated(topic: string): Nodes {
+  #replicated(topic: string, mayAskOnlyLeader: boolean): Nodes {
     const { replication, addresses } = this.#host
     const { coordinator } = replication!
     const self: Node = { address: addresses.http, ask: (call) => this.#peers.ask(undefined, call) }
@@ -108,10 +113,14 @@ export class Cluster {
       const leader = coordinator!.peers.leaderOf(shard)?.node
       return leader && (leader.id === coordinator!.peers.self.id ? self : nodeOf(leader))
     }
+    const onlyShard = mayAskOnlyLeader ? onlyShardOf(coordinator?.catalog.get(topic)) : undefined
+    const onlyLeader = onlyShard === undefined ? undefined : leaderOf(onlyShard)
     return {
       self,
       isReplicated: true,
+      isOneLog: onlyLeader !== undefined,
       all: () => {
+        if (onlyLeader !== undefined) return [onlyLeader]
         if (coordinator === undefined) throw new CallError(503, 'INCOMPLETE', NO_NATS)
         const all = [self, ...coordinator.peers.others.map(nodeOf)]
         return all.toSorted((a, b) => (a.address < b.address ? -1 : 1))
@@ -133,6 +142,16 @@ export class Cluster {
       },
     }
   }
+}
+
+/**
+ * The shard of a topic that has one log. A topic that was once deleted does not count, since the
+ * dead letters and records of its predecessor may be in any shard.
+ */
+function onlyShardOf(entry: TopicEntry | undefined): number | undefined {
+  if (entry === undefined || entry.deleted !== undefined || entry.outside?.length) return undefined
+  const partitions = allPartitions(entry.layout)
+  return partitions.length === 1 ? partitions[0]!.shard : undefined
 }
 
 interface PeerStatus {

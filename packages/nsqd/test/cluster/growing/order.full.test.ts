@@ -86,6 +86,7 @@ test("a default keeps the order of a topic's backlog", async () => {
   const { warnings } = await world.must(
     world.b,
     'PUT /channel/declare?topic=plain&channel=c&queue=true',
+    { defaults: { partitions: 6 } },
   )
   assert.match(warnings.join(), /gets one partition/)
   await world.cluster.timeline.pass(10_000)

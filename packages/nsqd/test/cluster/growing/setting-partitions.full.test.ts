@@ -55,10 +55,10 @@ test('a stopped node does not affect a queue that it has never had', async () =>
     world.b,
     'PUT /channel/declare?topic=new&channel=c&queue=true',
     {
-      settings: { partitions: 2 },
+      settings: { partitions: 1 },
     },
   )
-  assertPartitioned(declared, 2, /^$/)
+  assertPartitioned(declared, 1, /^$/)
   assert.equal(await world.find(1, 'new'), NOT_FOUND)
 })
 

@@ -155,10 +155,9 @@ test('growing is refused without room in NATS, and while a node is down', async 
   assert.match((await world.grow()).detail, /10\.0\.0\.1:2 is down/)
   const { warnings } = await world.declare(world.b, { partitions: 2 })
   assert.match(warnings.join(), /not applied yet.*is down/)
-  const settings = { partitions: 2 }
-  await world.must(world.b, 'PUT /channel/declare?topic=new&channel=c&queue=true', { settings })
+  await world.must(world.b, 'PUT /channel/declare?topic=new&channel=c&queue=true')
   const { partitions } = await world.must(world.b, 'POST /topic/grow?topic=new&dry_run=true')
-  assert.equal(partitions, 2)
+  assert.equal(partitions, 1)
 })
 
 test('growing waits until the backlog of a dead node has been adopted and read', async (t) => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 
+import { SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
 import { SEED } from '@tsq/testing'
 
 import { SimulatedMachine } from '../../support/simulated-machine.ts'
@@ -9,6 +10,13 @@ import type { SimulatedNode } from '../simulation/node.ts'
 /** Unlike the parameter `key`, the header is also accepted by a queue without an order. */
 export const KEY_HEADER = encodeURIComponent('{"##key":"k"}')
 export const QUEUE = 'topic=q&channel=c'
+
+/** Without these two of a queue's defaults, nsqd takes the topic for one of messages, which may have several partitions. */
+const {
+  max_reported_attempts: _attempts,
+  finish_on_shutdown: _finish,
+  ...DEFAULTS
+} = SERVER_DEFAULTS
 
 /** The fields of all responses that these tests read. */
 export interface Reply {
@@ -27,7 +35,7 @@ export interface Reply {
   readonly paused: boolean
 }
 
-/** One machine without replication, which has a queue, and two that have not started. */
+/** One machine without replication, which has a topic with a queue's settings, and two that have not started. */
 export class World {
   readonly cluster = new SimulatedCluster(SEED)
   readonly a = this.#machine(1)
@@ -62,7 +70,10 @@ export class World {
   }
 
   declare(machine: SimulatedMachine, settings: object = {}): Promise<Reply> {
-    return this.must(machine, `PUT /channel/declare?${QUEUE}&queue=true`, { settings })
+    return this.must(machine, `PUT /channel/declare?${QUEUE}&queue=true`, {
+      settings,
+      defaults: DEFAULTS,
+    })
   }
 
   async add(machine: SimulatedMachine, ...ids: (string | number)[]): Promise<void> {

@@ -40,8 +40,8 @@ async function start(partitions: number) {
   const declaration = JSON.stringify({ settings: SETTINGS, defaults: { partitions } })
   await setup.send('PUT /channel/declare?topic=q&channel=c&queue=true', declaration)
   await timeline.pass(30_000)
-  const callAll = async (calls: readonly object[]): Promise<JobReply[]> => {
-    const text = await sendTo(nodes[0]!, 'POST /calls', JSON.stringify({ calls }))
+  const callAll = async (calls: readonly object[], node = nodes[0]!): Promise<JobReply[]> => {
+    const text = await sendTo(node, 'POST /calls', JSON.stringify({ calls }))
     return (JSON.parse(text) as { replies: JobReply[] }).replies
   }
   return { cluster, nodes, setup, callAll }
@@ -50,7 +50,7 @@ async function start(partitions: number) {
 const callsFor = (op: string): object[] =>
   IDS.map((id) => ({ op, topic: 'q', channel: 'c', id, ...(op !== 'find' && { token: id }) }))
 
-for (const partitions of [6, 0]) {
+for (const partitions of [1, 6, 0]) {
   test(`each outcome of each call, with ${partitions} partitions`, async () => {
     await checkOutcomes((await start(partitions)).setup)
   })
@@ -75,6 +75,39 @@ test('calls for pending jobs ask only their leaders, with one request to each', 
     const sent = mock.calls.flatMap(({ arguments: [, one] }) => (one as { calls: object[] }).calls)
     assert.ok(sent.length < IDS.length)
   }
+})
+
+test('with one partition, every call is one request to the leader', async (t) => {
+  const { cluster, nodes, setup, callAll } = await start(1)
+  await new Client(setup).add('job', { delay_ms: 3_000_000 })
+  const leader = nodes.find(({ broker }) => broker.find('q')!.parts.length > 1)!
+  const entry = nodes.find((node) => node !== leader)!
+  const { mock } = t.mock.method(entry.coordinator.routes, 'sendJobs')
+  const byId = ['find', 'promote', 'retry', 'rerun', 'drop', 'cancel'].flatMap((op) =>
+    ['job', 'unknown'].map((id) => ({ op, id })),
+  )
+  const calls = [...byId, { op: 'counts' }, { op: 'list' }].map((one) => ({
+    ...one,
+    topic: 'q',
+    channel: 'c',
+  }))
+  for (const call of calls) {
+    mock.resetCalls()
+    const [reply] = await callAll([call], entry)
+    assert.match(reply!.outcome, /^(done|unchanged|absent)$/, call.op)
+    const asked = mock.calls.map(({ arguments: [id] }) => id)
+    assert.deepEqual(asked, [leader.coordinator.peers.self.id], JSON.stringify(call))
+  }
+
+  await new Client(setup).add('later', { delay_ms: 3_000_000 })
+  leader.kill()
+  const find = { op: 'find', topic: 'q', channel: 'c', id: 'later', timeout_ms: 500 }
+  const outcomes: string[] = []
+  while (outcomes.length < 60 && outcomes.at(-1) !== 'unchanged') {
+    outcomes.push((await callAll([find], entry))[0]!.outcome)
+    await cluster.timeline.pass(500)
+  }
+  assert.deepEqual([...new Set(outcomes)], ['unknown', 'unchanged'])
 })
 
 test('a node that has failed delays only its own calls, and makes no job absent', async () => {

@@ -57,7 +57,7 @@ class Scenario {
       orderBy: 'key',
       attempts: 2,
       retry: '3s..3s',
-      settings: layout === 'one node' ? { durability: 'synced' } : { partitions: 3 },
+      settings: layout === 'one node' ? { durability: 'synced' } : {},
     })
       .on('error', trace)
       .on('warning', trace)
