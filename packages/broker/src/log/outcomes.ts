@@ -51,7 +51,7 @@ export function whenStored(intake: Outcomes, from: number, to: number): Promise<
 
 /** The kind of cause for which a publish was refused or has failed. */
 export type FailureReason =
-  /** A backlog has reached `max_depth` or a limit on memory. The failure is a `TopicFull`. */
+  /** A backlog has reached `max_depth`, its share of NATS or a limit on memory. The failure is a `TopicFull`. */
   | 'full'
   /** The node is draining. */
   | 'stopping'
@@ -80,7 +80,7 @@ export class PublishFailure extends Error {
   }
 }
 
-/** A publish was refused because a backlog has reached `max_depth` or a limit on memory. */
+/** A publish was refused because a backlog has reached `max_depth`, its share of NATS or a limit on memory. */
 export class TopicFull extends PublishFailure {
   constructor(message: string) {
     super('full', message)

@@ -53,6 +53,8 @@ export abstract class Appender {
   messageBytes = 0
   /** The messages refused because a backlog or a memory limit was reached. */
   refusedCount = 0
+  /** Why publishes are refused while the topic exceeds its share of the replica's storage. */
+  overShare: string | undefined
   readonly #topic: IntakePart
   readonly #host: IntakeHost
   readonly #reserve: DiskReserve | undefined
@@ -259,6 +261,7 @@ export abstract class Appender {
     if (count > 0 && level.refusal !== undefined) throw level.refusal
     const refusal = isDeadLetter ? replica?.deadLetterRefusal : replica?.refusal
     if (refusal !== undefined) throw new PublishFailure('replication', refusal)
+    if (count > 0) this.refuseIf(this.overShare, count)
     this.#host.clock.stamp(this.#stamp)
     if (this.isDirty && (count === 0 || !this.#isUnchecked)) return
     if ((this.#topic.hasMaxDepth || this.#topic.isEphemeral) && count > 0)
@@ -298,7 +301,7 @@ export abstract class Appender {
   }
 
   /**
-   * Refuses `count` messages if {@link fullFilters} has given a reason.
+   * Refuses `count` messages if there is a reason, such as one from {@link fullFilters}.
    *
    * @throws {TopicFull}
    */

@@ -55,7 +55,7 @@ export class FlowMonitor {
       // Only a topic that has refused can be in a producer's way, and the test may read the disk.
       const full = topic?.parts
         .filter(({ intake }) => intake.refusedCount > 0)
-        .map(whyFull)
+        .map((part) => part.intake.overShare ?? whyFull(part))
         .find((why) => why !== undefined)
       const lists = {
         ...(full !== undefined && { full }),

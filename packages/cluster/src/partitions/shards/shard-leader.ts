@@ -23,6 +23,7 @@ import { CatalogUpdates } from './leader/catalog-updates.ts'
 import { Mandate } from './leader/mandate.ts'
 import { ShardLogs } from './leader/shard-logs.ts'
 import { ShardPublishes } from './leader/shard-publishes.ts'
+import { SpaceShares } from './leader/space-shares.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { Waiter } from './opening/opening-queue.ts'
 
@@ -57,6 +58,7 @@ export class ShardLeader implements Leadership {
   readonly #logs: ShardLogs
   readonly #updates: CatalogUpdates
   readonly #publishes: ShardPublishes
+  readonly #shares: SpaceShares
   #isDeliveryHeld = false
 
   constructor(
@@ -81,6 +83,7 @@ export class ShardLeader implements Leadership {
       this.#term.writer,
       this.#mandate,
     )
+    this.#shares = new SpaceShares(context, this.#term)
     this.#term.onLost = () => this.#abandon('another node has taken over')
     this.#term.onRecord = () => this.#resumeStoppedDelivery()
     void this.#mandate.whenFormerEnded().then(() => this.#resumeStoppedDelivery())
@@ -306,6 +309,11 @@ export class ShardLeader implements Leadership {
 
   append(batch: Buffer): Promise<Buffer> {
     return this.#publishes.append(batch)
+  }
+
+  /** Runs once a second. */
+  checkShares(): void {
+    this.#shares.check(this.servedParts)
   }
 
   currentPart(target: Target): TopicPart | undefined {

@@ -289,6 +289,7 @@ export class Shards implements VacanciesHost {
       if (this.#closedPolls >= CLOSED_POLLS) led.end(`the topics are closed - ${closedBecause}`)
       else led.updateAll()
       led.checkRestore()
+      led.checkShares()
     }
     if (this.isAvailable) this.#readAhead.dropAbandoned(this.#peers)
     else this.#readAhead.retireAll()

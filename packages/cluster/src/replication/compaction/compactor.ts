@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { type Clock, type Logger, type Steps, TimeSlicer } from '@tsq/broker'
 
 import { StreamLost } from '../stream/fenced-appender.ts'
-import { findNextStep, LIMITS, LIMITS_WHEN_FULL, type Limits } from './due.ts'
+import { findNextStep, LIMITS, LIMITS_WHEN_FULL, type Limits, limitsWithin } from './due.ts'
 import { channelHead } from '../record/entries.ts'
 import type { ReplicaStreams } from '../stream/replica-streams.ts'
 import type { ReplicationSource, EntrySink } from '../stream/source.ts'
@@ -21,7 +21,7 @@ export interface CompactorParts {
    * and an owner that continues the log would reuse message ids.
    */
   readonly rewritesAll?: boolean
-  readonly replicaStreams: Pick<ReplicaStreams, 'purge' | 'fullBecause' | 'space'>
+  readonly replicaStreams: Pick<ReplicaStreams, 'purge' | 'fullBecause' | 'space' | 'spareBytesIn'>
   readonly streamIndex: StreamIndex
   readonly source: ReplicationSource
   readonly outgoing: EntrySink
@@ -73,7 +73,13 @@ export class Compactor {
   }
 
   get #limits(): Limits {
-    return this.#isFull ? LIMITS_WHEN_FULL : this.#usualLimits
+    if (this.#isFull) return LIMITS_WHEN_FULL
+    const { replicaStreams, streamIndex, streamName } = this.#parts
+    const spareBytes = Math.min(
+      replicaStreams.space?.spareBytes ?? Infinity,
+      replicaStreams.spareBytesIn?.(streamName) ?? Infinity,
+    )
+    return limitsWithin(this.#usualLimits, spareBytes, streamIndex.bytes)
   }
 
   /** Schedules the next round. */
@@ -156,7 +162,8 @@ export class Compactor {
 
   /** Copies only one purge's worth, so that the originals are purged before the stream holds the whole backlog twice. */
   async #copyAll(purgeRanges: readonly PurgeRange[]): Promise<void> {
-    const enough = this.copiedBytes + this.#limits.purgeBytes
+    const { purgeBytes, stepBytes = purgeBytes } = this.#limits
+    const enough = this.copiedBytes + stepBytes
     for (const purgeRange of purgeRanges) {
       await this.#copyForward(purgeRange)
       if (this.copiedBytes > enough) return

@@ -11,6 +11,10 @@ export interface Limits {
   readonly lastPurgeBytes: number
   /** Garbage is tolerated up to this size, or up to the size of the live data if that is larger. */
   readonly unneededBytes: number
+  /** Lowers that tolerance, because NATS is short of room. Unlimited by default. */
+  readonly maxGarbageBytes?: number
+  /** How much is copied forward before a purge. By default {@link purgeBytes}. */
+  readonly stepBytes?: number
   /** Smaller purge ranges are merged up to this size. */
   readonly purgeRangeBytes: number
   /** The limit on unacknowledged copies. New messages of the same topic queue behind them. */
@@ -43,6 +47,25 @@ export const LIMITS_WHEN_FULL: Limits = {
   maxCopyBytes: MIB,
 }
 
+/** However short of room NATS is, a backlog is not copied forward for less garbage than this share of it. */
+const MIN_GARBAGE_SHARE = 1 / 32
+
+/**
+ * The limits under which garbage and copies fit into the space that is left. Otherwise one large backlog
+ * would let the finished messages of the stream's other topics fill NATS.
+ */
+export function limitsWithin(limits: Limits, spareBytes: number, streamBytes: number): Limits {
+  if (spareBytes === Infinity) return limits
+  return {
+    ...limits,
+    purgeBytes: Math.min(limits.purgeBytes, spareBytes / 4),
+    unneededBytes: Math.min(limits.unneededBytes, spareBytes / 2),
+    maxGarbageBytes: spareBytes / 2,
+    // Each purge of a shard rewrites all its metadata, so many small steps would add to the garbage.
+    stepBytes: Math.min(Math.max(limits.purgeBytes, streamBytes / 16), spareBytes / 4),
+  }
+}
+
 /** How many message ranges are examined in one step. */
 const RANGES_PER_STEP = 256
 
@@ -61,7 +84,8 @@ interface RangeUsage {
 }
 
 /**
- * Chooses the next compaction step. Also drops finished message ranges from the index, since they never become pending again.
+ * Chooses the next compaction step. Also drops finished message ranges from the index, since they never become pending again,
+ * and counts what each topic holds.
  *
  * @param last the highest record that may be purged.
  */
@@ -77,13 +101,17 @@ export function* findNextStep(
   // A smaller stream is never copied forward, so it only matters where its pending messages begin.
   const measures = streamIndex.bytes > limits.unneededBytes
   const usages: RangeUsage[] = []
+  const byTopic = new Map<number, number>()
+  let counted = 0
   for (const purgeRange of streamIndex.purgeRanges) {
     if (purgeRange.last > end) break
-    const needed = yield* neededBytes(purgeRange, source, measures)
+    const needed = yield* neededBytes(purgeRange, source, measures, byTopic)
+    counted = purgeRange.last
     // Neither this range nor any later one can be purged.
     if (purgeRange.isOnlyCopy && needed > 0) break
     usages.push({ purgeRange, needed, metadataBytes: 0 })
   }
+  streamIndex.recount(byTopic, counted)
   addMetadataBytes(usages, streamIndex)
   return findPurge(usages, limits) ?? findCopyForward(usages, limits)
 }
@@ -114,7 +142,11 @@ function findCopyForward(
     needed += usage.needed
     if (needed > 0) free += freeBytes(usage)
   }
-  const maxGarbage = Math.max(needed, limits.unneededBytes)
+  const { unneededBytes, maxGarbageBytes = Infinity } = limits
+  const maxGarbage = Math.min(
+    Math.max(needed, unneededBytes),
+    Math.max(needed * MIN_GARBAGE_SHARE, maxGarbageBytes),
+  )
   const purgeRanges: PurgeRange[] = []
   for (const usage of usages) {
     if (free <= maxGarbage || usage.needed > (limits.maxCopyBytes ?? Infinity)) break
@@ -128,11 +160,15 @@ function freeBytes({ purgeRange, needed, metadataBytes }: RangeUsage): number {
   return purgeRange.bytes - needed - metadataBytes
 }
 
-/** @param measures whether to count the pending bytes. Otherwise a message range counts in full while any of it is pending. */
+/**
+ * @param measures whether to count the pending bytes. Otherwise a message range counts in full while any of it is pending.
+ * @param byTopic gets each topic's part of the result added, by its epoch.
+ */
 function* neededBytes(
   purgeRange: PurgeRange,
   source: ReplicationSource,
   measures: boolean,
+  byTopic: Map<number, number>,
 ): Steps<number> {
   let needed = 0
   for (const [epoch, ranges] of purgeRange.messages) {
@@ -143,7 +179,9 @@ function* neededBytes(
       purgeRange.messages.set(epoch, new Map(pending.map((range) => [range.to, range])))
     }
     for (const [i, range] of pending.entries()) {
-      needed += measures ? yield* pendingBytes(range, topic!) : range.bytes
+      const bytes = measures ? yield* pendingBytes(range, topic!) : range.bytes
+      needed += bytes
+      byTopic.set(epoch, (byTopic.get(epoch) ?? 0) + bytes)
       if ((i + 1) % RANGES_PER_STEP === 0) yield
     }
     yield

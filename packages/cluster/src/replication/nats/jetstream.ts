@@ -113,6 +113,10 @@ export class JetStreamReplicas implements ReplicaStreams {
     return this.reserve?.refusal ?? noSpace ?? this.#limits.get(streamName)?.refusal
   }
 
+  spareBytesIn(streamName: string): number {
+    return this.#limits.get(streamName)?.spareBytes ?? Infinity
+  }
+
   reserveStorage(streamName: string): void {
     if (!this.#isOfShards) this.#limits.clear()
     const name = this.#isOfShards ? `the stream of shard ${streamName}` : 'the replica stream'

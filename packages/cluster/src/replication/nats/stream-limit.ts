@@ -4,6 +4,8 @@
 import type { Logger } from '@tsq/broker'
 import { formatSize } from '@tsq/protocol'
 
+import { spareOf } from './space/server-space.ts'
+
 /** Twice what may wait for the quorum. */
 const MAX_HEADROOM_BYTES = 128 * 1024 * 1024
 /** NATS stores the subject and the headers with each record. */
@@ -35,8 +37,17 @@ export class StreamLimit {
     this.#check()
   }
 
+  /** What backlogs may still use before publishes stop. */
+  get spareBytes(): number {
+    return spareOf(this.#maxBytes - this.#bytes, this.#headroom)
+  }
+
+  get #headroom(): number {
+    return Math.min(this.#maxBytes / 4, MAX_HEADROOM_BYTES)
+  }
+
   #check(): void {
-    const headroom = Math.min(this.#maxBytes / 4, MAX_HEADROOM_BYTES)
+    const headroom = this.#headroom
     const free = this.#maxBytes - this.#bytes
     if (this.refusal === undefined && free < headroom) {
       const limit = formatSize(this.#maxBytes)

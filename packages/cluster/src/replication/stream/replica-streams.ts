@@ -116,7 +116,11 @@ export interface ReplicaStreams {
   /** Its `refusal` is defined while a NATS server is known not to sync. */
   readonly checks?: { readonly refusal: string | undefined } | undefined
   /** The free space of the fullest NATS server, as far as it is known. */
-  readonly space?: { readonly freeBytes: number; readonly isLow: boolean } | undefined
+  readonly space?:
+    | { readonly freeBytes: number; readonly spareBytes?: number; readonly isLow: boolean }
+    | undefined
+  /** What backlogs may still use of a stream's own `max_bytes`. Known only for the streams that this node writes. */
+  spareBytesIn?(streamName: string): number
   /** NATS's reason for rejecting the last record; empty if it was accepted. */
   readonly error?: string
   /** As of the last `list`; undefined if that did not show the stream. */

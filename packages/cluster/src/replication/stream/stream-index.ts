@@ -99,6 +99,11 @@ export class StreamIndex {
   revision = 0
   /** Ascending. */
   purgeRanges: PurgeRange[] = []
+  /**
+   * By topic epoch, the bytes of the messages that were pending when compaction last looked, and of
+   * all later ones.
+   */
+  heldBytes = new Map<number, number>()
   #isPurgeRangeOpen = false
   readonly #purgeRangeBytes: number
   readonly #entries = new EntryJoiner(ENTRY_PREFIX_BYTES)
@@ -163,6 +168,19 @@ export class StreamIndex {
     const known = this.messagesOf(topic.epoch)
     for (const [from, to] of topic.holes) known.add(from, to)
     return [...known.outside(1, end)].filter(([from, to]) => topic.hasPending(from, to))
+  }
+
+  /** Replaces {@link heldBytes}. @param pending by topic epoch, the pending bytes in the records up to `last`. */
+  recount(pending: Map<number, number>, last: number): void {
+    this.heldBytes = pending
+    for (const { messages } of this.purgeRanges.filter((one) => one.last > last)) {
+      for (const [epoch, ranges] of messages)
+        for (const { bytes } of ranges.values()) this.#hold(epoch, bytes)
+    }
+  }
+
+  #hold(epoch: number, bytes: number): void {
+    this.heldBytes.set(epoch, (this.heldBytes.get(epoch) ?? 0) + bytes)
   }
 
   /** Drops the ranges up to this record, which have been purged. */
@@ -235,6 +253,7 @@ export class StreamIndex {
     const to = from + count
     const topic = this.#topic(epoch)
     topic.end = Math.max(topic.end, to)
+    this.#hold(epoch, bytes)
     this.#purgeRangeWith(record).add(epoch, { from, to, bytes })
   }
 

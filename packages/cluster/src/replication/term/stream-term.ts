@@ -252,6 +252,11 @@ export class StreamTerm {
     return this.#streamIndex?.bytes ?? 0
   }
 
+  /** What the messages of a topic take in the stream, except those that compaction has found finished. */
+  bytesOf(epoch: number): number {
+    return this.#streamIndex?.heldBytes.get(epoch) ?? 0
+  }
+
   /** The records up to this number are no longer needed. 0 until this term has purged any. */
   get purgedRecord(): number {
     return this.#compactor?.purgedRecord ?? 0

@@ -25,6 +25,15 @@ void test('publishes stop at three quarters of max_bytes, and resume a little be
   assert.equal(limit.refusal, undefined)
 })
 
+void test('backlogs may use what is left before publishes stop, and always a little', () => {
+  const limit = new StreamLimit(SILENT_LOGGER)
+  assert.equal(limit.spareBytes, Infinity)
+  limit.measured(36 * MIB, 64 * MIB)
+  assert.equal(limit.spareBytes, 12 * MIB)
+  limit.measured(60 * MIB, 64 * MIB)
+  assert.equal(limit.spareBytes, MIB)
+})
+
 function poll(health: ReplicaHealth, ...peers: readonly Partial<PeerInfo>[]): unknown {
   const replicas = peers.map((peer, i) => ({ name: `n${i}`, current: true, active: 1e6, ...peer }))
   health.update(

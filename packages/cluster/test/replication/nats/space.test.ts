@@ -58,6 +58,16 @@ test('a disk that fills stops the publishes of other nodes, and later their dead
   assert.deepEqual(refusedAt(c.leftFree), [false, false])
 })
 
+test('backlogs may use the fullest server down to twice its reserve', () => {
+  const { clock, a, c } = setUp()
+  const spareAt = (free: number): number => {
+    c.free = free
+    clock.advance(1_000)
+    return a.watch.spareBytes / MIB
+  }
+  assert.deepEqual([spareAt(100), spareAt(70), spareAt(40)], [36, 6, 4])
+})
+
 test('every node gives up data, a little at a time, only while publishes are refused', () => {
   const { clock, a, c } = setUp()
   const discardsAt = (free: number): number => {

@@ -7,6 +7,7 @@ const MIB = 1024 * 1024
 /** Besides checkpoints and dead letters, it must hold Raft logs, which grow to 8 MiB for each stream, and a rewritten block. */
 const DISK_RESERVE = { share: 1 / 8, minBytes: 32 * MIB, maxBytes: 512 * MIB, maxShare: 1 / 4 }
 const LIMIT_RESERVE = { share: 1 / 16, maxBytes: 128 * MIB }
+const MIN_SPARE_SHARE = 1 / 16
 
 /** The space under one limit of one server. */
 export interface ServerSpace {
@@ -41,6 +42,16 @@ export function spaceUnderLimit(usage: ServerUsage): ServerSpace | undefined {
 /** What publishes may still use. Negative within the reserve. */
 export function roomOf({ freeBytes, reserveBytes }: ServerSpace): number {
   return freeBytes - reserveBytes
+}
+
+/**
+ * The space that backlogs and the garbage between them share. It never reaches 0, so that a small topic
+ * is not blamed for a full NATS.
+ *
+ * @param keptBytes the free space below which compaction no longer copies backlogs.
+ */
+export function spareOf(freeBytes: number, keptBytes: number): number {
+  return Math.max(freeBytes - keptBytes, keptBytes * MIN_SPARE_SHARE)
 }
 
 /**

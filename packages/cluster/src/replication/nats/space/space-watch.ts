@@ -13,6 +13,7 @@ import {
   spaceOnDisk,
   spacesToProtect,
   spaceUnderLimit,
+  spareOf,
 } from './server-space.ts'
 
 const SPACE_SUBJECT = 'space'
@@ -28,6 +29,8 @@ const MEASURE_SHARE = 1 / 32
 const MIN_MEASURE_BYTES = 256 * 1024
 /** Publishes resume once this share of the reserve is free in addition to it. */
 const RESUME_SHARE = 1 / 8
+/** Space is low below this many times the reserve. */
+const LOW_RESERVES = 2
 const EMPTY = Buffer.alloc(0)
 
 const SPACES = json.array(
@@ -74,6 +77,8 @@ export class SpaceWatch {
   isLow = false
   /** The least free space of any server, including its reserve. */
   freeBytes = Infinity
+  /** What backlogs may still use of the fullest server before space {@link isLow}. */
+  spareBytes = Infinity
   readonly #context: SpaceWatchContext
   readonly #reports = new Map<string, { readonly space: ServerSpace; polls: number }>()
   #roomBytes = Infinity
@@ -168,7 +173,10 @@ export class SpaceWatch {
       spaces.find(({ freeBytes, reserveBytes }) => freeBytes < reserveBytes * share)
     this.freeBytes = Math.min(...spaces.map(({ freeBytes }) => freeBytes))
     this.#roomBytes = Math.min(...spaces.map(roomOf))
-    this.isLow = below(2) !== undefined
+    this.spareBytes = Math.min(
+      ...spaces.map((one) => spareOf(one.freeBytes, LOW_RESERVES * one.reserveBytes)),
+    )
+    this.isLow = below(LOW_RESERVES) !== undefined
     const wasFull = this.refusal !== undefined
     const full = below(wasFull ? 1 + RESUME_SHARE : 1)
     this.refusal = full && refusalFor(full)
