@@ -373,6 +373,7 @@ const CLUSTER_ORDERS = {
     'migrations',
     'departure.ts',
     'conversion',
+    'retired',
     'operations.ts',
     'coordinator',
   ],

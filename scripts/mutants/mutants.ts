@@ -31,6 +31,7 @@ import { REMOTE_DELIVERY_MUTANTS } from './remote-delivery.ts'
 import { FEEDS_MUTANTS } from './feeds.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
 import { RESULT_MUTANTS } from './results.ts'
+import { RETIRED_MUTANTS } from './retired.ts'
 import { ROLLBACK_MUTANTS } from './rollback.ts'
 import { QUEUE_SCHEDULE_MUTANTS } from './queue-schedules.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
@@ -57,6 +58,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPLAY_MUTANTS,
   ...FEEDS_MUTANTS,
   ...PARTITION_MUTANTS,
+  ...RETIRED_MUTANTS,
   ...REMOTE_DELIVERY_MUTANTS,
   ...FAILOVER_MUTANTS,
   ...HANDOVER_MUTANTS,

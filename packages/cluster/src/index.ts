@@ -14,6 +14,7 @@ export { protectorIn } from './partitions/catalog/protection.ts'
 export { coversAlone, gapsIn, heldThroughout, type Holdings } from './partitions/calls/coverage.ts'
 export type { NoAnswer, RouteCall } from './partitions/calls/route-calls.ts'
 export type { Change } from './partitions/catalog/changes.ts'
+export type { Layout } from './partitions/catalog/entry.ts'
 export {
   allPartitions,
   channelIn,

@@ -159,6 +159,9 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
       isWithholding: () =>
         host.isWithholding && (this.filter === undefined || !this.usage.hasUnread),
       releasedSequence: () => host.releasedSequence,
+      channel: name,
+      otherLogs: () => host.otherLogs,
+      onDefect: shared.onDefect,
       onChanged,
     })
     this.admin = new Administration(this, state, {
@@ -624,6 +627,11 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
 
   get traits(): PartTraits {
     return this.#host.traits
+  }
+
+  /** The seed with which logs on other nodes hash the keys that they share with this one, if any do. */
+  get sharedSeed(): number | undefined {
+    return this.#host.otherLogs?.seed
   }
 
   /** The key scheduler; undefined without `order_by`, `fair_by` and `priorities`. */

@@ -102,6 +102,7 @@ export class Channel implements ConsumerChannel, LogOwner {
     log.storedUsage = undefined
     if (this.throttle.isInTimedPause) log.onTimedPause()
     this.sources.addLog(log)
+    if (log.sharedSeed !== undefined) this.apply(this.settings)
     log.requestTurn()
   }
 
@@ -195,10 +196,11 @@ export class Channel implements ConsumerChannel, LogOwner {
 
   /**
    * Applies the settings to a log. The logs compare keys by their hashes, so all must use the same
-   * seed: that of the node's own log.
+   * seed: the one that they share with other nodes, or else that of the node's own log.
    */
   #applyTo(log: ChannelLog): void {
-    log.apply(this.settings, this.own.scheduler?.seed)
+    const shared = this.logs.find(({ sharedSeed }) => sharedSeed !== undefined)?.sharedSeed
+    log.apply(this.settings, shared ?? this.own.scheduler?.seed)
   }
 
   /** Pauses or unpauses the channel. Each log stores the pause in its next checkpoint. */

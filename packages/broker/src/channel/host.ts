@@ -13,6 +13,7 @@ import type { PartTraits } from '../storage/part-kind.ts'
 import type { Logger } from '../base/logger.ts'
 import type { PermitSource } from './rate/cluster-rate.ts'
 import type { IndexMemory } from './order/index-memory.ts'
+import type { OtherLogs } from './order/across/other-logs.ts'
 import type { RecordLog } from './finished/recorder.ts'
 import type { UnmatchedCounter } from './filter/unmatched-counter.ts'
 import type { ChannelValues } from '../settings/table.ts'
@@ -78,6 +79,8 @@ export interface ChannelHost<C> {
   readonly isStopping: boolean
   /** Whether an acknowledged publish survives a crash. A confirmed response must then do so too. */
   readonly acksDurably: boolean
+  /** Undefined unless the topic has a retired partition. */
+  readonly otherLogs: OtherLogs | undefined
   readonly traits: PartTraits
   readonly gate: Gate<C>
   readonly unmatched: UnmatchedCounter

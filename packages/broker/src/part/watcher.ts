@@ -56,6 +56,10 @@ export class Watcher implements Host {
     return this.#part.acksDurably
   }
 
+  get otherLogs(): Host['otherLogs'] {
+    return this.#part.otherLogs
+  }
+
   get reusedIds(): Host['reusedIds'] {
     return this.#part.reusedIds
   }

@@ -9,7 +9,9 @@ import { ownIdPrefix } from '../storage/id-ranges.ts'
 import { withoutSyncedAcks } from '../log/context.ts'
 import type { TopicReplica } from '../log/replicator.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
+import { Channel } from '../channel/channel.ts'
 import type { ChannelHost } from '../channel/host.ts'
+import type { OtherLogs } from '../channel/order/across/other-logs.ts'
 import { UnmatchedCounter } from '../channel/filter/unmatched-counter.ts'
 import { Intake } from '../publishing/intake.ts'
 import { Marks } from '../storage/marks.ts'
@@ -129,6 +131,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   /** The term in which this node leads the partition; undefined if the part is not a partition. */
   readonly leadership: Leadership | undefined
   catalogVersion: number | undefined
+  /** Only {@link shareKeysWith} sets this field. */
+  otherLogs: OtherLogs | undefined
   /**
    * Set while the log is frozen for its move into a shard. A frozen log takes no publishes or
    * responses, and delivers nothing.
@@ -529,6 +533,17 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     if (version === this.catalogVersion) return
     this.catalogVersion = version
     this.saver.saveState()
+  }
+
+  /** Makes the ordered channels keep each key in order with other logs, or ends that. */
+  shareKeysWith(others: OtherLogs | undefined): void {
+    if (others?.version === this.otherLogs?.version) return
+    const hasNewSeed = others !== undefined && this.otherLogs === undefined
+    this.otherLogs = others
+    for (const log of this.channels.values()) {
+      if (hasNewSeed && log.channel instanceof Channel) log.channel.apply(log.channel.settings)
+      log.requestTurn()
+    }
   }
 
   #reapply(): void {

@@ -3,6 +3,8 @@
 //   pause publishes ─► every partition settles its keys and checkpoints ─► resume with the new count
 //                      └─ not in time, or cancelled ─────────────────────► resume with the old count
 //
+// A change to one partition settles nothing, since that partition holds back the keys of the retired ones.
+//
 // Both steps are compare-and-sets in the catalog, so several nodes may run the same change, and any may end it. Each node
 // measures times from when it first read them in the catalog, because the nodes' wall clocks may differ.
 
@@ -173,7 +175,7 @@ export class Resizer {
     if (before.resize !== undefined || before.isRestoring) return false
     const count = before.partitions.length
     const plan = await Promise.all(
-      before.partitions.map(({ shard }) => this.#askToSettle(shard, name, before)),
+      before.partitions.map(({ shard }) => this.#ask('settle', shard, name, before)),
     )
       .then(() => this.#plan(name, count))
       .catch(() => undefined)
@@ -251,14 +253,20 @@ export class Resizer {
 
   /** Returns undefined once all partitions are settled, and otherwise the reason. */
   async #awaitSettled(topic: TopicName, paused: Layout): Promise<string | undefined> {
-    const { catalog, clock, signal } = this.#context
+    const { catalog, clock, peers, signal } = this.#context
     const endMs = clock.now() + this.progressOf(topic)!.leftMs
     const deadline = new Deadline(clock, endMs - clock.now(), signal)
     const isOver = (): boolean => catalog.get(topic)!.layout?.generation !== paused.generation
+    const { count } = paused.resize!
+    const from = paused.partitions.length
+    const keepsBacklogs = count === 1 && from > 1 && peers.lacking('homes').length === 0
+    const method = keepsBacklogs ? 'sync' : 'settle'
+    // A retired partition that takes publishes again may have keys of any other.
+    const asked = allPartitions(paused).slice(0, Math.max(from, count))
     const obstacles = await Promise.all(
-      paused.partitions.map(({ shard }, partition) =>
+      asked.map(({ shard }, partition) =>
         deadline
-          .retry(() => this.#askToSettle(shard, topic, paused), isOver)
+          .retry(() => this.#ask(method, shard, topic, paused), isOver)
           .catch((error: unknown) => `partition ${partition}: ${(error as Error).message}`),
       ),
     )
@@ -267,13 +275,18 @@ export class Resizer {
     return obstacles.find((one) => typeof one === 'string')
   }
 
-  /** @throws unless the shard's partition has this layout, and no unfinished keyed message. */
-  async #askToSettle(shard: number, topic: TopicName, { generation }: Layout): Promise<void> {
+  /** @throws unless the shard's partition has this layout, and for `settle` no unfinished keyed message. */
+  async #ask(
+    method: 'settle' | 'sync',
+    shard: number,
+    topic: TopicName,
+    { generation }: Layout,
+  ): Promise<void> {
     const { peers, requests } = this.#context
     const leader = peers.leaderOf(shard)
     if (leader?.isServing !== true) throw new Error('it has no leader')
     const body = json.toBytes(SYNC_REQUEST, { topic, version: generation })
-    await requests.send(leader.node.id, 'settle', shard, body, REQUEST_MS)
+    await requests.send(leader.node.id, method, shard, body, REQUEST_MS)
   }
 
   /** The leader's side. Resolves once the stream has the pause, and checkpoints without unfinished keyed messages. */
@@ -281,6 +294,10 @@ export class Resizer {
     const led = this.#context.shards.led.get(shard)
     await led?.sync(topic, version)
     const part = led?.find(topic)
+    const { retired = [] } = this.#context.catalog.get(topic)?.layout ?? {}
+    // A retired partition may never have had a log.
+    if (led !== undefined && part === undefined && retired.some((one) => one.shard === shard))
+      return
     if (led === undefined || part === undefined) throw new NotDelivered('its leader is changing')
     const channels = [undefined, ...part.channels.keys()]
     if (channels.every((one) => part.settings.forChannel(one).orderBy === 'off')) return

@@ -74,7 +74,8 @@ test('former partitions are not asked once the window has passed', async () => {
 })
 
 test('a message is refused while its former partition cannot be asked', async () => {
-  const cluster = await clusterWith({ partitions: 2, dedupe_for: '1h' })
+  // With an order, the acknowledged messages would wait for that partition too.
+  const cluster = await clusterWith({ partitions: 2, order_by: 'off', dedupe_for: '1h' })
   const deliveries = consume(cluster)
   await resize(cluster, 1)
   leaderOf(cluster, 1)!.kill()
@@ -150,7 +151,7 @@ test('a backlog that outlasts the pause leaves everything as it was, and is name
 })
 
 test('a message that waits for a retry holds the change up, and a deferred publish does not', async () => {
-  const cluster = await clusterWith({ partitions: 2 })
+  const cluster = await clusterWith({ partitions: 3 })
   const { timeline } = cluster
   const ids: number[] = []
   for (const node of cluster.listening) {
@@ -167,9 +168,9 @@ test('a message that waits for a retry holds the change up, and a deferred publi
   for (const id of range(1, 6))
     producer.send(`DPUB ${TOPIC} 25000\n`, JSON.stringify({ id, key: id }))
   await publish(cluster, [0])
-  await assert.rejects(resize(cluster, 1), /waiting for a retry/)
+  await assert.rejects(resize(cluster, 2), /waiting for a retry/)
   await timeline.pass(6_000)
-  await resize(cluster, 1)
+  await resize(cluster, 2)
   assert.deepEqual(ids, [0, 0])
   await timeline.pass(15_000)
   assert.deepEqual(sorted(ids), [0, ...range(0, 6)])

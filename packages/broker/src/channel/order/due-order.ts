@@ -47,14 +47,22 @@ export class DueOrder {
     this.#timerMs = isNear ? Math.round(nextDue + dueTimes.offsetMs()) : Infinity
   }
 
-  /** @param publishedDueMs the due time in the log. A promotion has given the channel an earlier one. */
   add(sequence: number, publishedDueMs: number): void {
+    this.#joining.push(this.dueMsOf(sequence, publishedDueMs), sequence)
+  }
+
+  /**
+   * When a delayed publish came due, in Unix ms.
+   *
+   * @param publishedDueMs the due time in the log. A promotion has given the channel an earlier one.
+   */
+  dueMsOf(sequence: number, publishedDueMs: number): number {
     const { window, dueTimes } = this.#state
     const deadline = window.deadlineOf(sequence)
     const ownMs = deadline === 0 ? Infinity : Math.round(deadline + dueTimes.offsetMs())
     const dueMs = ownMs < publishedDueMs - MAX_DRIFT_MS ? ownMs : publishedDueMs
     // If the clock has been set back, the due time is in the future, although the delay is over.
-    this.#joining.push(Math.min(dueMs, this.#clock.wallMs()), sequence)
+    return Math.min(dueMs, this.#clock.wallMs())
   }
 
   /** Whether no delayed publish can go before the message whose frame is at `offset`. */

@@ -8,6 +8,10 @@ import type { ChannelValues } from '../../settings/table.ts'
 import { MAX_SLICE_BYTES } from '../delivery/fresh-frames.ts'
 import type { ChannelState } from '../state.ts'
 import type { Order } from '../../window/order.ts'
+import type { KeyAnswer, KeyClaim, OtherLogs } from './across/other-logs.ts'
+import type { RoundsContext } from './across/rounds.ts'
+import { SharedKeys } from './across/shared-keys.ts'
+import type { DueOrder } from './due-order.ts'
 import { Indexer, type IndexerContext } from './indexer.ts'
 import { KeyIndex } from './index/key-index.ts'
 import { lanePolicyOf } from './index/key-reader.ts'
@@ -20,7 +24,8 @@ const MAX_AT_ONCE = 4_096
 /** A full index is rebuilt if more than this share of its entries is of dropped messages. */
 const MAX_REMOVED_SHARE = 1 / 8
 
-export interface SchedulerContext extends IndexerContext {
+export interface SchedulerContext extends IndexerContext, RoundsContext {
+  otherLogs(): OtherLogs | undefined
   releasedSequence(): number
   /** The cursor has moved. */
   readonly onChanged: () => void
@@ -40,6 +45,8 @@ export class KeyScheduler implements Order {
   readonly #state: ChannelState
   readonly #context: SchedulerContext
   readonly #hash = new Int32Array(3)
+  /** Undefined unless the topic has a retired partition. */
+  #shared: SharedKeys | undefined
   /** Where the work of {@link unblockAll} and {@link setPolicy} continues; Infinity if it is done. */
   #unblockFrom = Infinity
   #reweighFrom = Infinity
@@ -134,6 +141,7 @@ export class KeyScheduler implements Order {
       fairKey !== undefined ||
       entries.hasPriority ||
       usage !== undefined ||
+      this.#shared?.mustAsk === true ||
       this.isBlocked !== undefined ||
       onKeyDone !== undefined
     )
@@ -144,6 +152,7 @@ export class KeyScheduler implements Order {
     this.#released = released
     this.#cursor = this.#state.window.cursor
     if (this.#indexer.joinedEarlyAt !== undefined) this.#checkEarlyJoins()
+    this.#followOtherLogs()?.beginTurn()
     if (this.#reweighFrom < Infinity) this.#reweigh()
     if (this.#unblockFrom < Infinity) this.#unblockSome()
     this.#indexer.beginTurn()
@@ -237,6 +246,7 @@ export class KeyScheduler implements Order {
   next(): number {
     const { index } = this
     const sequence = index.lanes.next()
+    if (this.#shared?.admits(sequence) === false) return 0
     if (this.isBlocked === undefined) return sequence
     const key = index.orderKeyOf(sequence)
     if (key === 0 || !this.isBlocked(index.keys.records.hashOf(key, this.#hash))) return sequence
@@ -261,12 +271,16 @@ export class KeyScheduler implements Order {
   }
 
   settled(sequence: number): void {
+    const key = this.#shared === undefined ? 0 : this.index.knownKeyOf(sequence)
     this.index.remove(sequence)
+    if (key !== 0) this.#shared!.settled(key, sequence)
     this.#state.wakeups.requestTurn()
   }
 
   /** Forgets the index and builds it again. */
   restart(): void {
+    this.#shared?.stop()
+    this.#shared = undefined
     this.index.clear()
     this.#indexer.restart()
     if (this.index.entries.hasPriority) this.#ranksUntil = Infinity
@@ -289,6 +303,34 @@ export class KeyScheduler implements Order {
   }
 
   // ---- Order across logs ----------------------------------------------------------------------------------------
+
+  /** Starts over after each change of the topic. A log has the seed of the others once it has joined its channel. */
+  #followOtherLogs(): SharedKeys | undefined {
+    const given = this.#context.otherLogs()
+    const others = this.isOrdered && given?.seed === this.seed ? given : undefined
+    if (others !== this.#shared?.others) {
+      this.#shared?.stop()
+      this.#shared = others && new SharedKeys(others, this, this.#state, this.#context)
+      this.unblockAll()
+    }
+    return this.#shared
+  }
+
+  /** Answers the claims of one of the {@link OtherLogs}. Undefined while the keys in flight are unknown. */
+  answer(from: number, claims: readonly KeyClaim[], winsTies: boolean): KeyAnswer | undefined {
+    if (!this.#indexer.allowsDelivery) return undefined
+    return this.#followOtherLogs()?.answer(from, claims, winsTies)
+  }
+
+  get hasAllKeys(): boolean {
+    const { log, window, deferral } = this.#state
+    const hasUnread = log.holes.skip(window.cursor) < this.#context.releasedSequence()
+    return this.isIndexed && deferral.isComplete && !hasUnread
+  }
+
+  get dueOrder(): DueOrder {
+    return this.#indexer.dueOrder
+  }
 
   /** Whether a message with this ordering key is unsettled. Covers only indexed messages. */
   has(key: KeyHash): boolean {

@@ -34,6 +34,7 @@ import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import { fixesKeys, isOrdered, withFixedKeys } from '../fixed-keys.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { placement } from '../owners.ts'
+import { OWN } from '../remote/earlier-logs.ts'
 import { withStreams } from '../shard-streams.ts'
 import { agreementOf, askToAgree, withRatesForCluster } from './agreement.ts'
 import { type Commit, commitConversion } from './entry-changes.ts'
@@ -61,9 +62,14 @@ type NodeDestination = Destination & { readonly node: string }
 /** Another conversion is running, or the logs are no longer those that were planned for. */
 export class PlanOutdated extends Error {}
 
+/** Whether every node keeps the keys of retired partitions in order with those of the others. */
+export function sharesKeys({ peers }: OperationsContext): boolean {
+  return peers.lacking('homes').length === 0
+}
+
 /** The topic as the catalog should have it. @throws {ResizeFailed}, {ChangeRefused} */
 export function agreedTopic(
-  { peers }: OperationsContext,
+  context: OperationsContext,
   members: readonly Member[],
   values: Settings,
   isStrict: boolean,
@@ -72,10 +78,10 @@ export function agreedTopic(
   if (topic === undefined) throw new ResizeFailed('the topic was deleted')
   if (isStrict && differences.length > 0)
     throw new ResizeFailed(differences.map(askToAgree).join('; '))
-  const isFixed = fixesKeys(peers, Number(values['partitions']))
+  const isFixed = fixesKeys(context.peers, Number(values['partitions']))
   const agreed = isFixed ? withFixedKeys(topic, values) : topic
   if (isFixed) checkChannelOrders({ ...agreed.settings, ...values }, agreed.channels)
-  if (isStrict && isOrdered(agreed, values) && hasOrderToKeep(members))
+  if (isStrict && !sharesKeys(context) && isOrdered(agreed, values) && hasOrderToKeep(members))
     checkBacklogs(sourcesOf(members).filter(({ isDraining }) => !isDraining))
   return agreed
 }
@@ -106,9 +112,18 @@ function rank({ unsettled, mayRunLater }: Source): number {
   return unsettled === undefined ? Number(mayRunLater) : 2
 }
 
-/** The first one takes the new messages if there is only one partition. */
-export function inPartitionOrder(sources: readonly Source[]): Source[] {
-  return sources.toSorted((a, b) => rank(b) - rank(a) || b.bytes - a.bytes)
+/**
+ * The first one takes the new messages if there is only one partition. The backlogs of the others go
+ * before its own, in this order. An adopted log is older than a node's own.
+ *
+ * @param areAllRetired whether the topic has its partitions already.
+ */
+export function inPartitionOrder(sources: readonly Source[], areAllRetired = false): Source[] {
+  const ranked = sources.toSorted((a, b) => rank(b) - rank(a) || b.bytes - a.bytes)
+  const newest = ranked.find(({ source, unsettled }) => source === OWN && unsettled !== undefined)
+  const first = areAllRetired ? undefined : (newest ?? ranked[0])
+  const group = (one: Source): number => (one === first ? -1 : Number(one.source === OWN))
+  return ranked.toSorted((a, b) => group(a) - group(b))
 }
 
 /** One attempt, on the node that runs it. */
@@ -286,21 +301,24 @@ export class Conversion {
   }
 
   /**
-   * A key's new messages must follow its unfinished ones. So if one log keeps an ordered backlog, it
-   * becomes the only partition that takes publishes. If several do, no partition is right. Messages that
-   * run later need their keys to stay too. A request that is not strict gets its count in any case.
+   * A key's new messages must follow its unfinished ones. So if logs keep an ordered backlog, only one
+   * partition takes publishes. Messages that run later need their keys to stay too. A request that is
+   * not strict gets its count in any case. Unless the nodes share keys, only that partition may keep one.
    */
   async #plan(placed: Placement): Promise<Partitioning> {
     const values = { ...this.#currentValues() }
     const { isStrict } = this.#request
-    if (isOrdered(agreedTopic(this.#context, this.#members, values, isStrict), values)) {
+    const isShared = sharesKeys(this.#context)
+    const agreed = agreedTopic(this.#context, this.#members, values, isStrict)
+    if (isOrdered(agreed, values) && !(isShared && values['partitions'] === 1)) {
       const allowed = values['partitions'] === 1 ? 1 : 0
       const left = await this.#drain(allowed)
-      if (isStrict && hasOrderToKeep(this.#members)) checkBacklogs(left)
+      if (isStrict && !isShared && hasOrderToKeep(this.#members)) checkBacklogs(left)
       const later = sourcesOf(this.#members).filter(
         ({ mayRunLater }) => mayRunLater && hasOrderToKeep(this.#members),
       )
-      if (isStrict && (left.length === 1 || later.length > 0)) values['partitions'] = 1
+      const fitsOne = isShared ? left.length > 0 : left.length === 1
+      if (isStrict && (fitsOne || later.length > 0)) values['partitions'] = 1
       else if (left.length > allowed) this.#warnings.push(...left.map(orderWarning))
       else if (later.length > allowed) this.#warnings.push(...later.map(laterRunsWarning))
     }
@@ -343,7 +361,7 @@ export class Conversion {
   /** The log of the topic's schedules is in a shard already, and becomes a partition where it is. */
   #partitions(placed: Placement): Pick<Commit, 'moved' | 'others'> {
     const { peers, shards } = this.#context
-    const moved = inPartitionOrder(sourcesOf(this.#members))
+    const moved = inPartitionOrder(sourcesOf(this.#members), this.#before.layout !== undefined)
       .map((source) => this.#destinationOf(source))
       .map(({ shard, idPrefix }): Partition => ({ shard, idPrefix }))
     if (moved.length < this.#destinations.length) throw new PlanOutdated()

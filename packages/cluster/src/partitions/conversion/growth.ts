@@ -9,7 +9,7 @@ import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import { isOrdered } from '../fixed-keys.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { agreementOf, askToAgree } from './agreement.ts'
-import { agreedTopic, inPartitionOrder, laterRunsWarning } from './conversion.ts'
+import { agreedTopic, inPartitionOrder, laterRunsWarning, sharesKeys } from './conversion.ts'
 import type { Member } from './messages.ts'
 import { lackOfShards, obstaclesTo, type Source, sourcesOf, type Survey, survey } from './survey.ts'
 
@@ -61,7 +61,7 @@ export async function growthOf(
   try {
     const agreed = agreedTopic(context, members, { partitions: count }, true)
     const warnings = [
-      ...(isOrdered(agreed) ? orderWarnings(members) : []),
+      ...(isOrdered(agreed) && !sharesKeys(context) ? orderWarnings(members) : []),
       ...(count > 1 ? limitWarnings(agreed) : []),
     ]
     return { ...facts, state: 'needed', problems, warnings }
@@ -72,7 +72,7 @@ export async function growthOf(
   return { ...facts, state: 'needed', problems }
 }
 
-/** Logs are not merged, so only one of them keeps its order with new messages. */
+/** Unless the nodes share keys, only one log keeps its order with new messages. */
 function orderWarnings(members: readonly Member[]): string[] {
   const [, ...others] = inPartitionOrder(sourcesOf(members))
   const warnings = others.filter(({ mayRunLater }) => mayRunLater).map(laterRunsWarning)

@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import type { TopicPart } from '@tsq/broker'
+import type { OtherLogs, TopicPart } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
 import { NO_INHERITED_STATE } from '../../replication/record/owner-record.ts'
@@ -8,6 +8,7 @@ import { COPIES_FOLDER } from '../../replication/term/kept-copy.ts'
 import { RouteCalls } from '../calls/route-calls.ts'
 import { Catalog } from '../catalog/catalog.ts'
 import { migratingTopics } from '../catalog/migrating.ts'
+import type { TopicEntry } from '../catalog/entry.ts'
 import { LocalTopics } from '../catalog/local-topics.ts'
 import { RestoredNode } from '../catalog/restored-node.ts'
 import { ShardUse } from '../catalog/shard-use.ts'
@@ -25,6 +26,7 @@ import { PermitRequests } from '../peers/permits.ts'
 import { Requests } from '../peers/requests.ts'
 import { type Reach, ReachWatch } from '../reach.ts'
 import { RemoteDelivery } from '../remote/remote-delivery.ts'
+import { KeyClaims } from '../retired/key-claims.ts'
 import { isFlapping } from '../shards/placement.ts'
 import { Shards } from '../shards/shards.ts'
 import { StoredTombstones } from '../stored-tombstones.ts'
@@ -107,6 +109,8 @@ export class Coordinator {
         this.#components.remote.opened(shard, parts)
         this.backlogs.reportOpened(shard, parts)
       },
+      otherLogsOf: (entry: TopicEntry, shard: number): OtherLogs | undefined =>
+        keyClaims.otherLogsOf(entry, shard),
       onUndecided: (part: TopicPart) => this.conversions.opened(part),
       ownerRecord: () => own.ownerRecord(NO_INHERITED_STATE),
     } as const
@@ -122,6 +126,7 @@ export class Coordinator {
       random,
       signal,
     }
+    const keyClaims = new KeyClaims(shared)
     this.idLocks = new IdLocks({ ...streams, ...shared })
     this.idRequests = new IdRequests({ ...streams, ...shared })
     this.operations = new Operations({ ...streams, ...shared })

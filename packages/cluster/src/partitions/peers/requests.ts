@@ -36,6 +36,7 @@ const METHOD = {
   locate: 24,
   jobs: 25,
   watches: 26,
+  claim_keys: 30,
 } as const
 export type Method = keyof typeof METHOD
 const DIRECT_METHODS: ReadonlySet<number> = new Set([

@@ -6,7 +6,8 @@ import { AdoptedTopics, type Broker, type TopicPart } from '@tsq/broker'
 
 import type { Catalog } from '../catalog/catalog.ts'
 
-const OWN = 0
+/** The number of the node's own data path. */
+export const OWN = 0
 
 /**
  * Numbers the data paths that this node serves outside the shards: its own, and one for each adopted

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { addOldNode } from '../retired/support.ts'
 import { joinedWorld, QUEUE, World } from './world.ts'
 
 async function respond(world: World, verb: string): Promise<void> {
@@ -35,14 +36,31 @@ for (const [state, settings, add, partitions] of JOBS) {
   })
 }
 
-test('delayed jobs that end up outside the partition of their key cause a warning', async () => {
+test('delayed jobs that end up outside the partition of their key cause a warning', async (t) => {
   const world = await World.start({ order_by: 'key' })
   await delay(world)
   await world.join()
   await delay(world, world.b)
+  addOldNode(t, world.cluster)
   const { warnings } = await world.must(world.b, 'POST /topic/grow?topic=q&dry_run=true')
   assert.match(warnings.join(), /may run beside newer ones/)
   assert.match((await world.set({ partitions: 3 })).warnings.join(), /may run beside newer ones/)
+})
+
+test("backlogs in several logs move at once, and an adopted one goes before its adopter's", async () => {
+  const world = await joinedWorld({ order_by: 'key' })
+  await world.destroyFirst()
+  await world.add(world.b, 3, 4, 5)
+  await world.add(world.c, 6)
+  assert.equal((await world.grow()).state, 'done')
+  await world.add(world.c, 7)
+  const ids: string[] = []
+  for (let left = 7; left > 0; left--) {
+    const jobs = await world.receive(world.b)
+    ids.push(jobs.map(({ headers }) => headers['##id']).join('+'))
+    await world.must(world.b, `POST /finish?token=${jobs[0]!.token}`)
+  }
+  assert.equal(ids.join(), '1,2,6,3,4,5,7')
 })
 
 test("a second channel can declare the order later, but not against an operator's choice", async () => {

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import type { TopicName } from '@tsq/protocol'
 
 import { hasReached } from '../simulation/growing/steps.ts'
+import { addOldNode } from '../retired/support.ts'
 import { joinedWorld, KEY_HEADER, QUEUE, World } from './world.ts'
 
 for (const when of ['before', 'after']) {
@@ -110,13 +111,14 @@ for (const [scope, partitions] of [
   })
 }
 
-test('an ordered backlog keeps the queue at one partition, and a second one is refused', async () => {
+test('an ordered backlog keeps the queue at one partition, and beside an old node a second one is refused', async (t) => {
   const world = await World.start({ order_by: 'key' })
   await world.add(world.a, 1)
   await world.join()
   await world.add(world.b, 2)
+  const upgrade = addOldNode(t, world.cluster)
   assert.match((await world.grow(6)).detail, /at most one log has a backlog/)
-  await world.must(world.b, 'POST /message/cancel?topic=q&publish_id=2')
+  upgrade()
   const { partitions, warnings } = await world.grow(6)
   assert.equal(partitions, 1)
   assert.match(warnings.join(), /keeps partitions=1/)
@@ -322,8 +324,9 @@ test('a plain topic on which the nodes disagree is not shared', async () => {
   assert.equal(world.process(2).broker.find('plain')!.isPaused, false)
 })
 
-test('a dry run says that the waiting runs of a schedule are outside the order', async () => {
+test('beside an old node, a dry run says that the waiting runs of a schedule are outside the order', async (t) => {
   const world = await joinedWorld({ order_by: 'key' })
+  addOldNode(t, world.cluster)
   const warnings = async (): Promise<string> =>
     (await world.must(world.b, 'POST /topic/grow?topic=q&dry_run=true')).warnings.join()
   assert.equal(await warnings(), '')

@@ -27,7 +27,7 @@ export interface Reply {
   readonly incarnation: string
   readonly problems: string[]
   readonly warnings: string[]
-  readonly messages: { readonly token: string }[]
+  readonly messages: { readonly token: string; readonly headers: Record<string, string> }[]
   readonly settings: Record<string, unknown>
   readonly waiting: number
   readonly deferred: number

@@ -121,7 +121,11 @@ export class KeyIndex {
 
   /** How many messages of one of the {@link groups} are in flight. */
   inFlightIn(id: number): number {
-    if (this.fairKey !== undefined) return this.lanes.inFlightOf(id)
+    return this.fairKey === undefined ? this.inFlightOfKey(id) : this.lanes.inFlightOf(id)
+  }
+
+  /** How many messages of an ordering key are in flight. */
+  inFlightOfKey(id: number): number {
     const first = this.keys.firstOf(id)
     const isActive =
       first !== 0 && (this.#direct.has(first) || this.entries.stateOf(first) === ACTIVE)

@@ -117,6 +117,7 @@ export class CatalogUpdates {
       part = topics.create(name, isLost ? restoredIdPrefix(random(), random()) : partition.idPrefix)
       applyEntry(part, entry!, NEVER)
     }
+    part?.shareKeysWith(entry && this.#context.otherLogsOf(entry, this.#leader.shard))
     if (part === undefined || topics.isJoined(part)) return
     // The former leader has applied a later catalog entry than this node has read. Joining now
     // would apply older settings and channels.

@@ -196,8 +196,6 @@ class Scenario {
     if (!(await timeline.until(() => hasReached(cluster, TOPIC, this.#step!), 30_000, 0.5)))
       this.#violated('the step was never reached')
     await timeline.pass(random.pick([0, 0, random.between(1, 30)]))
-    // After an adoption, further messages would be a second ordered backlog, which cannot be moved.
-    if (this.#layout === 'ordered') this.#isPublishing = false
     const ms = random.pick([1_000, 9_000, 30_000])
     const victim = random.chance(0.6) ? holder : random.pick(cluster.listening)
     ACTIONS[random.pick(FAULTS)]!(cluster, victim, ms)
