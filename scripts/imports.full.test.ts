@@ -354,6 +354,7 @@ const CLUSTER_ORDERS = {
     'plain-delete.ts',
     'stored-tombstones.ts',
     'catalog',
+    'home-shards.ts',
     'owners.ts',
     'peers',
     'fixed-keys.ts',
