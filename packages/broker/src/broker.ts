@@ -55,7 +55,7 @@ const PROBE_FILE = 'topics/.probe'
 const DEFECT_INTERVAL_MS = 1_000
 const CLOSED_AT_ONCE = 32
 
-/** The topic parts adopted from one failed node, or those of a shard. */
+/** The topic parts that were restored from one node's stream, or those of a shard. */
 interface Mount {
   delete(name: string): void
   close(): Promise<void>
@@ -85,7 +85,7 @@ export class Broker implements TopicHost {
   readonly logger: Logger
   readonly replicator: Replicator | undefined
   readonly replicated: ReplicatedTopics
-  /** The logs served in addition to the node's own topics: one entry per adopted node and per shard. */
+  /** The logs that are open besides the node's own topics: one entry per restored stream and per shard. */
   readonly mounts = new Set<Mount>()
   watcher: TopicWatcher | undefined
   catalog: CatalogHooks | undefined
@@ -226,7 +226,8 @@ export class Broker implements TopicHost {
     })
     const damaged = (text: string): void => this.logger.error(text)
     const epoch = context.avoidsEarlierIds === true ? startingEpoch(this.random()) : 0
-    for (const folder of this.#folders.open(damaged, epoch)) {
+    // Dead letters and records are local if their topic is, so that topic is opened first.
+    for (const folder of this.#folders.open(damaged, epoch).toSorted(sourcesFirst)) {
       if (!this.replicated.addIfReplicated(folder)) this.#open(folder, this.#uncleanStops)
     }
     this.#recoverDeadLetters()
@@ -390,7 +391,7 @@ export class Broker implements TopicHost {
   }
 
   #whyClosed(name: TopicName): string | undefined {
-    return this.replicator?.isReplicated(name) === true ? this.replicator.closedBecause : undefined
+    return this.replicates(name) ? this.replicator!.closedBecause : undefined
   }
 
   #makeFolder(name: TopicName): TopicFolder {
@@ -468,6 +469,10 @@ export class Broker implements TopicHost {
   }
 
   // ---- Callbacks from topics ------------------------------------------------------------------------------------
+
+  replicates(name: TopicName): boolean {
+    return this.replicated.has(name)
+  }
 
   schedulesOpened(name: TopicName): void {
     const topic = this.find(name)
@@ -606,6 +611,11 @@ export class Broker implements TopicHost {
 
 function removalOf(topic: string): string {
   return `remove topic ${topic}`
+}
+
+function sourcesFirst(a: TopicFolder, b: TopicFolder): number {
+  const depthOf = ({ name }: TopicFolder): number => (isKeptTopic(name) ? name.length : 0)
+  return depthOf(a) - depthOf(b)
 }
 
 function isKept({ name }: Topic): boolean {

@@ -13,31 +13,41 @@ import {
 } from '@tsq/broker'
 import type { Diagnosis } from '@tsq/admin/stats'
 import { withTimeout } from '@tsq/daemon'
+import type { TopicName } from '@tsq/protocol'
 
 import type { Diagnoser, Tested } from './diagnosis/diagnoser.ts'
+import { DeletedStreams } from './migrations/node-streams/deleted-streams.ts'
+import { NodeStreams } from './migrations/node-streams/node-streams.ts'
+import type { Node } from './migrations/node-streams/own-records.ts'
+import { OwnStream } from './migrations/node-streams/own-stream.ts'
 import type { Holdings } from './partitions/calls/coverage.ts'
-import { holdingsOf } from './partitions/coordinator/holdings.ts'
+import { dataPathOf, holdingsOf } from './partitions/coordinator/holdings.ts'
 import type { RouteAnswer, RouteCall } from './partitions/calls/route-calls.ts'
 import { Coordinator } from './partitions/coordinator/coordinator.ts'
 import type { Network } from './partitions/direct/network.ts'
 import { JoinCheck } from './partitions/peers/minimum.ts'
+import { FEATURES } from './partitions/peers/peers.ts'
 import { SLOW } from './partitions/peers/pace.ts'
 import { type AskNode, CUT_OFF, NO_REACH, type Reach } from './partitions/reach.ts'
 import { reachText } from './partitions/reach-probe.ts'
 import type { Cluster } from './replication/cluster.ts'
 import type { ClusterTransport, LocalDisks } from './replication/transport.ts'
-import type { AdoptedStream } from './replication/adoption/adopted-stream.ts'
-import { Adoptions } from './replication/adoption/adoptions.ts'
 import { ReplicationMetrics } from './replication/metrics.ts'
-import type { Node } from './replication/primary/own-records.ts'
-import { PrimaryStream } from './replication/primary/primary-stream.ts'
 import { MAX_STOP_MS, type StreamContext } from './replication/term/stream-term.ts'
 import { LIMITS, type Limits } from './replication/compaction/due.ts'
 import type { ReplicationOptions } from './replication/options.ts'
 import { retryForever } from './replication/retry.ts'
-import type { ClusterView, StreamState, ReplicationView } from './replication/stats.ts'
+import type {
+  ClusterView,
+  KnownOwner,
+  ReplicationView,
+  StreamState,
+  UnmovedTopic,
+} from './replication/stats.ts'
+import { allOwners } from './replication/term/owners.ts'
 import { SavedTime } from './time/saved-time.ts'
 import { TimeKeeper } from './time/time-keeper.ts'
+import type { ShardLeader } from './partitions/shards/shard-leader.ts'
 
 export interface ReplicationContext {
   readonly node: Node
@@ -52,6 +62,8 @@ export interface ReplicationContext {
   readonly diagnoser?: Diagnoser
   /** Tests set smaller ones. */
   readonly limits?: Limits
+  /** Tests announce fewer, in order to play a node of an earlier release. */
+  readonly features?: readonly string[]
   /** Resolves once connected. @throws {StartupError} if the server is unsuitable for replica streams. */
   connect(signal: AbortSignal, onFailure: (reason: string) => void): Promise<Cluster>
   /** Undefined if the system does not report it. */
@@ -60,12 +72,12 @@ export interface ReplicationContext {
 
 type Settings = ReplicationOptions & { readonly syncTimeoutMs: number }
 
-/** Replicates this node's topics to a JetStream cluster, and adopts the backlog of dead nodes. */
+/** Connects a node to its cluster, whose replicated topics are stored in JetStream. */
 export class Replication implements ReplicationView {
   readonly #settings: Settings
   readonly #context: ReplicationContext
   readonly #stopping = new AbortController()
-  readonly #own: PrimaryStream
+  readonly #own: OwnStream
   readonly totals = new ReplicationMetrics(() => this.#broker?.clock.now() ?? 0)
   /** Undefined until the replicated topics have been opened. */
   coordinator: Coordinator | undefined
@@ -77,7 +89,7 @@ export class Replication implements ReplicationView {
   answerWatches: ((request: object) => Promise<object>) | undefined
   #cluster: Cluster | undefined
   #broker: Broker | undefined
-  #adoptions: Adoptions | undefined
+  #nodeStreams: NodeStreams | undefined
   #time: TimeKeeper | undefined
   #running: Promise<void> | undefined
   readonly #onOpen: ((coordinator: Coordinator) => void)[] = []
@@ -90,7 +102,12 @@ export class Replication implements ReplicationView {
   constructor(settings: Settings, context: ReplicationContext) {
     this.#settings = settings
     this.#context = context
-    this.#own = new PrimaryStream(context.node, settings.replicatedTopics, this.#stopping.signal)
+    this.#own = new OwnStream(
+      context.node,
+      context.files,
+      settings.replicatedTopics,
+      this.#stopping.signal,
+    )
   }
 
   /** For the broker. */
@@ -174,7 +191,7 @@ export class Replication implements ReplicationView {
       discardOldestRecords(broker.compactor.topics, 'NATS storage is full'),
     )
     cluster.health?.start(broker.clock)
-    const { quorumTimeoutMs, syncTimeoutMs, adoptAfterMs } = this.#settings
+    const { quorumTimeoutMs, syncTimeoutMs } = this.#settings
     const context: StreamContext = {
       replicaStreams: cluster.replicaStreams,
       clock: broker.clock,
@@ -202,10 +219,11 @@ export class Replication implements ReplicationView {
         own: this.#own,
         dataPath,
         isStandby: this.#settings.replicateStandby === true,
-        adoptAfterMs,
+        features: this.#context.features ?? FEATURES,
+        nodeOwners: () => this.#nodeStreams?.owners() ?? allOwners(cluster.replicaStreams),
         freeDiskBytes: () => this.#context.freeBytes(),
-        written: () => this.written([...(this.#adoptions?.adopted.values() ?? [])]),
-        servedStreams: () => this.holdingsOf(undefined).streams,
+        written: () => this.#written(),
+        servedStreams: () => this.#openStreams,
         answerJobs: (request) => (signal.aborted ? undefined : this.answerJobs?.(request)),
         answerWatches: (request) => (signal.aborted ? undefined : this.answerWatches?.(request)),
         answerRoute: (call) => (signal.aborted ? undefined : this.answerRoute?.(call)),
@@ -218,19 +236,23 @@ export class Replication implements ReplicationView {
     await this.#time?.start()
     // The polls try again.
     await coordinator?.shards.removeFormerFolders().catch(() => undefined)
-    await this.#own.open(broker, context, () => this.#endFirstAttempt!())
+    const deleted = new DeletedStreams(context, coordinator?.catalog)
+    await this.#own.open(broker, context, deleted, () => this.#endFirstAttempt!())
     signal.throwIfAborted()
     coordinator?.start()
     this.coordinator = coordinator
-    const folder = path.join(dataPath, 'adopted')
-    const options = {
-      folder,
-      adoptAfterMs,
+    this.#nodeStreams = new NodeStreams({
+      own: this.#own,
+      broker,
+      streams: context,
+      deleted,
+      signal,
+      folder: path.join(dataPath, 'adopted'),
+      hasOlderPeers: () => coordinator?.homes.hasOlderPeers,
       freeBytes: () => this.#context.freeBytes(),
-      onNoRoom: (bytes: number) => coordinator?.shards.dropStandbys(bytes),
-    }
-    this.#adoptions = new Adoptions(this.#own, broker, context, options, signal)
-    this.#running = this.#adoptions.run()
+      onNoRoom: (bytes) => coordinator?.shards.dropStandbys(bytes),
+    })
+    this.#running = this.#nodeStreams.run()
     if (coordinator !== undefined) for (const run of this.#onOpen.splice(0)) run(coordinator)
   }
 
@@ -278,33 +300,38 @@ export class Replication implements ReplicationView {
     this.coordinator?.peers.announce()
   }
 
-  /**
-   * Resolves once everything done so far is replicated.
-   *
-   * @param adopted other streams that must have it.
-   * @returns false after `--quorum-timeout`. The writes may still succeed.
-   */
-  async written(adopted: readonly Pick<AdoptedStream, 'written'>[] = []): Promise<boolean> {
-    const own = this.#own.term?.writer
-    if (own === undefined || this.#broker === undefined) return true
-    const isWritten = Promise.all([own, ...adopted].map((stream) => stream.written())).then(
+  /** Whether the nodes' streams that this node owns have stored everything so far, within `--quorum-timeout`. */
+  #written(): Promise<boolean> {
+    const streams = [this.#own.term?.writer, ...(this.#nodeStreams?.restored.values() ?? [])]
+    const isWritten = Promise.all(streams.map(async (stream) => stream?.written())).then(
       () => true,
       () => false,
     )
-    return withTimeout(this.#broker.clock, this.#settings.quorumTimeoutMs, isWritten, () => false)
+    return withTimeout(this.#broker!.clock, this.#settings.quorumTimeoutMs, isWritten, () => false)
+  }
+
+  /** Where this node's own logs are: in its data path, and in its stream if it has one. */
+  get #ownStreams(): KnownOwner[] {
+    const { streamName } = this
+    const address = this.#context.node.identity().http
+    return [dataPathOf(address), ...(streamName === undefined ? [] : [{ streamName, address }])]
+  }
+
+  /** The streams and the data path whose logs this node can move into shards. */
+  get #openStreams(): string[] {
+    const own = this.#own.closedBecause === undefined ? this.#ownStreams : []
+    const restored = this.adopted.filter(({ state }) => state !== 'reading')
+    return [...own, ...restored].map(({ streamName }) => streamName)
   }
 
   /** What this node serves of a topic now, or of all topics. */
   holdingsOf(topic: string | undefined): Holdings {
-    const own = { streamName: this.streamName ?? '', address: this.#context.node.identity().http }
-    const { coordinator, adopted } = this
-    const isOpen = this.#own.closedBecause === undefined
     return holdingsOf(topic, {
-      coordinator,
-      own,
-      isOpen,
-      adopted,
-      others: this.#adoptions?.owners.possible,
+      coordinator: this.coordinator,
+      own: this.#ownStreams,
+      isOpen: this.#own.closedBecause === undefined,
+      restored: this.adopted,
+      others: this.#nodeStreams?.known.possible,
     })
   }
 
@@ -334,7 +361,7 @@ export class Replication implements ReplicationView {
   }
 
   /**
-   * Stops adopting, and closes the direct connections from other nodes. This node's own stay open for
+   * Stops claiming streams, and closes the direct connections from other nodes. This node's own stay open for
    * the publishes that it has forwarded. The topics are served until the broker is closed.
    */
   beginStop(): void {
@@ -345,15 +372,14 @@ export class Replication implements ReplicationView {
   /**
    * Records a graceful shutdown in all owned streams. The broker must be closed.
    *
-   * @param isDrained whether the backlog is empty, so that other nodes need not wait before adopting.
+   * @param isDrained whether the backlog is empty, so that other nodes need not wait for this one.
    */
   async stop(isDrained: boolean): Promise<void> {
     this.beginStop()
     this.#context.network?.close()
     await this.#running
-    // Other nodes read a wait of 0 as "drained", so any other stop waits for at least 1 ms.
-    const waitMs = isDrained ? 0 : Math.max(this.#settings.adoptStoppedAfterMs, 1)
-    await Promise.all([this.#own.stop(waitMs), this.#adoptions?.stop(waitMs)])
+    await Promise.all([this.#own.stop(isDrained), this.#nodeStreams?.stop()])
+    await this.#cluster?.releaseReserve?.()
     await this.#cluster?.close()
   }
 
@@ -368,16 +394,17 @@ export class Replication implements ReplicationView {
   }
 
   get state(): StreamState {
-    const term = this.#own.term
     if (this.#fullBecause !== undefined) return 'full'
-    if (term === undefined || this.#own.openError !== '') return 'connecting'
-    if (term.writer.isWaitingLong) return 'no quorum'
-    return term.unreplicatedBytes > 0 ? 'stating' : 'open'
+    if (this.#nodeStreams === undefined || this.#own.openError !== '') return 'connecting'
+    const hasQuorum = this.coordinator?.hasQuorum ?? this.#own.term?.writer.isWaitingLong === false
+    if (!hasQuorum) return 'no quorum'
+    return this.unreplicatedBytes > 0 ? 'stating' : 'open'
   }
 
   /** Whether publishes to replicated topics are refused now. */
   get isRefusing(): boolean {
-    return (this.#own.closedBecause ?? this.#own.term?.writer.refusal) !== undefined
+    const refusal = this.#own.term?.writer.refusal ?? this.#cluster?.replicaStreams.checks?.refusal
+    return (this.#own.closedBecause ?? refusal) !== undefined
   }
 
   /** Why consumers should use another node. */
@@ -405,9 +432,17 @@ export class Replication implements ReplicationView {
   }
 
   get replicas(): ReplicationView['replicas'] {
-    return this.streamName === undefined
-      ? undefined
-      : this.#cluster?.replicaStreams.replicasOf?.(this.streamName)
+    const { replicaStreams, transport } = this.#cluster ?? {}
+    const shards = this.coordinator?.shards.servedTerms ?? []
+    const all = [
+      ...shards.map(({ shard }) => transport?.shards.replicasOf?.(String(shard))),
+      replicaStreams?.replicasOf?.(this.streamName ?? ''),
+    ]
+    return all.filter((one) => one !== undefined).toSorted((a, b) => a.available - b.available)[0]
+  }
+
+  get #led(): ShardLeader[] {
+    return [...(this.coordinator?.shards.led.values() ?? [])]
   }
 
   get error(): string {
@@ -444,12 +479,9 @@ export class Replication implements ReplicationView {
   }
 
   get #tested(): Tested {
-    const term = this.#own.term
-    const owners = this.#adoptions?.owners.all ?? []
+    const [led] = this.#led
     const heard = this.coordinator?.reachWatch.nodes
-    const addresses = [...owners, ...(this.coordinator?.peers.others ?? [])].map(
-      ({ address }) => address,
-    )
+    const addresses = [...this.#peers, ...(heard?.values() ?? [])].map(({ address }) => address)
     const own = this.#context.node.identity().http
     const slow = this.coordinator?.pace?.slowNodes
     return {
@@ -458,45 +490,55 @@ export class Replication implements ReplicationView {
       slowNodes: [...(heard?.values() ?? [])].flatMap(({ id, address }) =>
         slow?.includes(id) === true ? address : [],
       ),
-      stream: term && {
-        name: term.name,
-        write: () => {
-          // The last owner record of a term must stay the last, and one waiting record is enough.
-          if (term.state === 'serving' && !term.writer.isWaitingLong) term.writer.writeOwnerRecord()
-          return term.writer.written()
-        },
-      },
+      stream: led && { name: String(led.shard), write: () => led.testWrite() },
       nodes: [...new Set(addresses)]
         .filter((one) => one !== own)
         .map((address) => heard?.get(address) ?? { address }),
     }
   }
 
+  get #peers(): ClusterView['peers'] {
+    const owners = this.#nodeStreams?.known.all ?? []
+    const addresses = new Set(this.coordinator?.peers.others.map(({ address }) => address))
+    for (const { address } of owners) addresses.delete(address)
+    // The last announcement of this node's former process may not have expired yet.
+    addresses.delete(this.#context.node.identity().http)
+    // A node announces itself before it listens, and may not know its port until then.
+    const listening = [...addresses].filter((address) => !address.endsWith(':0'))
+    return [...owners, ...listening.map((address) => ({ address }))]
+  }
+
   get streamBytes(): number {
-    return this.#own.term?.bytes ?? 0
+    return this.#led.reduce((sum, led) => sum + led.streamBytes, this.#own.term?.bytes ?? 0)
   }
 
   get waitingBytes(): number {
-    return this.#own.term?.writer.waitingBytes ?? 0
+    const own = this.#own.term?.writer.waitingBytes ?? 0
+    return this.#led.reduce((sum, led) => sum + led.waitingBytes, own)
   }
 
   get unreplicatedBytes(): number {
-    return this.#own.term?.unreplicatedBytes ?? 0
+    return (
+      (this.#own.term?.unreplicatedBytes ?? 0) + (this.coordinator?.homes.unreplicatedBytes ?? 0)
+    )
   }
 
   get sinceOkMs(): number | undefined {
     const writer = this.#own.term?.writer
-    return writer && this.#broker!.clock.now() - writer.lastAckedMs
+    if (writer === undefined) return this.coordinator?.sinceAnsweredMs
+    return this.#broker!.clock.now() - writer.lastAckedMs
   }
 
   get adopted(): ReplicationView['adopted'] {
-    if (this.#adoptions === undefined) return []
-    const { adopted, settled } = this.#adoptions
-    return [...adopted.values(), ...settled.list(this.#broker!.clock.now())]
+    return [...(this.#nodeStreams?.restored.values() ?? [])]
   }
 
   get silent(): ReplicationView['silent'] {
-    return this.#adoptions?.silent ?? []
+    return this.#nodeStreams?.silent ?? []
+  }
+
+  get unmoved(): readonly UnmovedTopic[] {
+    return this.coordinator?.homes.unmoved ?? []
   }
 
   get cluster(): ClusterView {
@@ -508,8 +550,7 @@ export class Replication implements ReplicationView {
     }
     return {
       address: node.identity().http,
-      peers: this.#adoptions?.owners.all ?? [],
-      neverAdopts: this.#settings.adoptAfterMs === 0,
+      peers: this.#peers,
       isStandingDown: this.coordinator?.departure.isStandingDown === true,
       shards: this.coordinator?.shards.servedTerms ?? [],
       shardError: this.coordinator?.shards.failure,
@@ -527,6 +568,6 @@ export class Replication implements ReplicationView {
   }
 
   isReplicated(topic: string): boolean {
-    return this.#own.isReplicated(topic)
+    return this.#broker?.replicated.has(topic as TopicName) ?? this.#own.isReplicated(topic)
   }
 }

@@ -10,6 +10,11 @@ export interface Replicator {
   /** Why replicated topics are closed; undefined while they are open. */
   readonly closedBecause: string | undefined
   isReplicated(name: TopicName): boolean
+  /**
+   * Whether the logs of this data path get no replicas. A replicated topic then stores its messages
+   * only in its partitions.
+   */
+  readonly isStreamless?: boolean
   /** Set for a node's own topics. */
   readonly raised?: RaisedTopics
   /**

@@ -79,6 +79,10 @@ export abstract class MountedDataPath implements PartHost {
   abstract delete(name: string): void
   abstract close(): Promise<void>
 
+  replicates(): boolean {
+    return true
+  }
+
   get isStopping(): boolean {
     return this.isUnmounted || this.own.isStopping
   }

@@ -37,7 +37,7 @@ export type StopReason =
 
 interface GatedPart {
   readonly isEphemeral: boolean
-  readonly isReplicated: boolean
+  readonly isOfCluster: boolean
   readonly isExiting: boolean
   readonly leadership: Leadership | undefined
   readonly conversion: object | undefined
@@ -168,7 +168,7 @@ export class DeliveryGate implements Gate<ChannelLog> {
    */
   #delaysHandover(log: ChannelLog): boolean {
     if (this.#part.isEphemeral || log.isEphemeral) return false
-    return this.#part.isReplicated || log.order !== undefined || log.settings.finishOnShutdown
+    return this.#part.isOfCluster || log.order !== undefined || log.settings.finishOnShutdown
   }
 
   // ---- Leases ---------------------------------------------------------------------------------------------------

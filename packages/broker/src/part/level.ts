@@ -1,5 +1,6 @@
 // Decides how durable a log is. See docs/dev/storage.md#levels-of-durability.
 
+import { isKeptTopic } from '../base/dead-letter-names.ts'
 import type { AckAfter, LogOptions } from '../log/context.ts'
 import { DurabilityUnavailable } from '../log/outcomes.ts'
 import type { TopicSettings } from '../settings/topic-settings.ts'
@@ -15,11 +16,13 @@ const LEVEL_OF: Readonly<Record<AckAfter, Level>> = {
 type Marks = Pick<TopicState, 'hasEvents' | 'isRaised'>
 
 /** Whether a topic must be replicated on a node that replicates, whatever `--replicated-topics` says. */
-export function wantsReplica(settings: TopicSettings, { hasEvents }: Marks): boolean {
+export function wantsReplica(name: string, settings: TopicSettings, { hasEvents }: Marks): boolean {
+  // Dead letters and records follow their topic.
+  if (isKeptTopic(name)) return false
   // Replication cannot be turned off again, so it must not follow from a guess.
   if (settings.isDamaged) return false
   const { durability } = settings.forTopic()
-  if (durability === 'replicated') return true
+  if (durability === 'replicated' || settings.isPartitioned) return true
   return durability === 'unset' && (hasEvents === true || settings.hasJobsOrEvents)
 }
 
@@ -27,6 +30,7 @@ interface LeveledPart {
   readonly name: string
   readonly isEphemeral: boolean
   readonly isReplicated: boolean
+  readonly isOfCluster: boolean
   readonly settings: TopicSettings
 }
 
@@ -38,7 +42,9 @@ export class PartLevel {
   isRaised: boolean
   /** What the log must do on this node's disk before it confirms. */
   ackAfter: AckAfter
-  /** Why publishes are refused: the topic asks for a replica, and the log has none. */
+  /** Whether the topic is replicated and this log is not, so that publishes belong in a partition. */
+  lacksReplica = false
+  /** Why publishes are refused: the topic asks to be replicated, and is not. */
   refusal: DurabilityUnavailable | undefined
   readonly #part: LeveledPart
   readonly #options: LogOptions
@@ -57,7 +63,7 @@ export class PartLevel {
   /** The level at which the log confirms. */
   get kept(): Level {
     if (this.#isInMemory) return 'memory'
-    return this.#part.isReplicated ? 'replicated' : LEVEL_OF[this.ackAfter]
+    return this.#part.isOfCluster ? 'replicated' : LEVEL_OF[this.ackAfter]
   }
 
   /** What `topic.json` must remember. */
@@ -72,7 +78,8 @@ export class PartLevel {
   /** Works out {@link ackAfter} and {@link refusal} again, after the settings, a mark or the replica have changed. */
   update(): void {
     if (this.#isInMemory || this.#options.isRebuilt === true) return
-    const { name, settings, isReplicated } = this.#part
+    const { name, settings, isReplicated, isOfCluster } = this.#part
+    this.lacksReplica = isOfCluster && !isReplicated
     const { durability } = settings.forTopic()
     // A replicated log needs no sync of its own, because NATS syncs its copies.
     if (isReplicated || durability === 'written') this.ackAfter = 'write'
@@ -80,9 +87,9 @@ export class PartLevel {
       this.ackAfter = 'fsync'
     else this.ackAfter = this.#options.ackAfter
     const needsReplica = this.#canReplicate
-      ? wantsReplica(settings, this)
+      ? wantsReplica(name, settings, this)
       : durability === 'replicated'
-    if (isReplicated || !needsReplica) {
+    if (isOfCluster || !needsReplica) {
       this.refusal = undefined
       return
     }

@@ -18,7 +18,7 @@ import type { PartState } from './part-state.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'
 
 interface SavedPart extends PartState<CheckpointedChannel> {
-  readonly isReplicated: boolean
+  readonly isOfCluster: boolean
   readonly isExiting: boolean
   readonly moves: Moves
   readonly recorded: { flush(): void }
@@ -546,7 +546,7 @@ export class TopicSaver {
     }
     // Record everything below the log's start as a hole. The log has forgotten those holes, but the
     // replica may still have messages in that range.
-    if (this.#topic.isReplicated) holes.unshift([1, log.firstSequence])
+    if (this.#topic.isOfCluster) holes.unshift([1, log.firstSequence])
     return {
       version: this.version,
       isPaused,

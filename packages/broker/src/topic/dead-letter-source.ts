@@ -1,6 +1,6 @@
 import { isRecordTopic, RECORDS_SUFFIX } from '@tsq/protocol'
 
-import { DEAD, deadTopicName, recordTopicName } from '../base/dead-letter-names.ts'
+import { DEAD, deadTopicName, isKeptTopic, recordTopicName } from '../base/dead-letter-names.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Topic } from './topic.ts'
 import { type DeadLimits, NO_DEAD_LIMITS, recordLimitsOf } from '../settings/dead-limits.ts'
@@ -35,6 +35,22 @@ export function sourceOfDeadLetters(
   return undefined
 }
 
+/**
+ * The topic whose messages end up in the topic of this name, as dead letters or records, or as dead
+ * letters of those. Their channel may have been deleted. Undefined if no such topic is open.
+ */
+export function originOf(topics: Topics, name: string): Topic | undefined {
+  if (!isKeptTopic(name)) return undefined
+  const source = sourceOfDeadLetters(topics, name)?.topic ?? sourceByName(topics, name)
+  return source && (originOf(topics, source.name) ?? source)
+}
+
+function sourceByName(topics: Topics, name: string): Topic | undefined {
+  const from = name.slice(0, -(isRecordTopic(name) ? RECORDS_SUFFIX : DEAD).length)
+  const dot = from.lastIndexOf('.')
+  return dot === -1 || HASH_SUFFIX.test(from) ? undefined : topics.find(from.slice(0, dot))
+}
+
 function deadLimitsOf(
   topic: Topic,
   { name, settings }: Pick<Channel, 'name' | 'settings'>,
@@ -47,7 +63,8 @@ function deadLimitsOf(
 
 /** Dropping or returning a dead letter must be as durable as a change to the topic that it came from. */
 function passLevel(source: Topic, dead: Topic): void {
-  if (source.own.level.kept === 'synced' && !dead.isReplicated) dead.own.markEvents()
+  const { kept, ackAfter } = source.own.level
+  if (kept !== 'memory' && ackAfter === 'fsync' && !dead.own.isReplicated) dead.own.markEvents()
 }
 
 /**

@@ -5,6 +5,7 @@ import type { TopicName } from '@tsq/protocol'
 import type { Channel } from '../channel/channel.ts'
 import type { TopicPart } from './part.ts'
 import type { Topic } from './topic.ts'
+import type { PublishFailure } from '../log/outcomes.ts'
 
 /** Applies the cluster's catalog to logs before they are served. */
 export interface CatalogHooks {
@@ -14,7 +15,7 @@ export interface CatalogHooks {
   /** The topic has been read from disk. It may be deleted in this call. */
   topicOpened(topic: Topic): void
   /**
-   * Applies the catalog to an adopted log that has been read from disk. If it returns `deleted`,
+   * Applies the catalog to a log that was restored from a node's stream. If it returns `deleted`,
    * the log's host must delete it.
    *
    * @param hasFollowed whether the node that wrote the log applied the catalog.
@@ -22,6 +23,8 @@ export interface CatalogHooks {
   catchUp(part: TopicPart, hasFollowed: boolean): 'deleted' | undefined
   /** Why a topic that has the setting `partitions` but no router must not store publishes itself. */
   refusalOf(topic: Topic): string | undefined
+  /** Asks for the first partition of a replicated topic. Returns what its clients get meanwhile. */
+  awaitHome(topic: Topic): PublishFailure
 }
 
 /** Observes topics and channels that are created or deleted after startup. */

@@ -33,8 +33,8 @@ export interface RecordSource {
 }
 
 /**
- * What the topic parts in one data path share: the broker's own, those adopted from one node, or
- * those of a shard.
+ * What the topic parts in one data path share: the broker's own, those restored from a node's
+ * stream, or those of a shard.
  */
 export interface PartHost extends IntakeHost, KeptLogs {
   readonly alarms: Alarms
@@ -48,6 +48,8 @@ export interface PartHost extends IntakeHost, KeptLogs {
   readonly nodeId: number
   /** Opens the replicas of the parts; undefined if no topic is replicated. */
   readonly replicator: Replicator | undefined
+  /** Whether a topic belongs to the cluster, even if its log here has no replica. */
+  replicates(name: TopicName): boolean
   /** This node's term as the shard's leader. Only the host of a shard has one. */
   readonly leadership?: Leadership
   /** Whether the host is shutting down. Disconnects then do not count as failed deliveries. */

@@ -126,7 +126,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   keepsTraces = false
   /** The topic's `max_delay` setting. */
   maxDelayMs = 0
-  /** The log's replica; undefined if the topic is not replicated. */
+  /** The log's replica, if it has one. */
   replica: TopicReplica | undefined
   /** The term in which this node leads the partition; undefined if the part is not a partition. */
   readonly leadership: Leadership | undefined
@@ -193,7 +193,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     })
     const { replicator, logContext: shared } = host
     this.level = new PartLevel(this, shared.options, replicator !== undefined, folder?.state)
-    if (folder !== undefined && replicator?.isReplicated(name) === true) this.#levels.openReplica()
+    if (folder !== undefined && replicator && host.replicates(name)) this.#levels.openReplica()
     this.settings = new TopicSettings(name, host.topicRules, folder?.readSettings())
     this.settings.logFileProblems(this)
     const opened = folder?.open(host.logContext)
@@ -288,8 +288,14 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     return this.fanout.isPaused
   }
 
+  /** Whether this log has a replica. */
   get isReplicated(): boolean {
     return this.replica !== undefined
+  }
+
+  /** Whether the log's topic is replicated. A node's own log of such a topic usually has no replica. */
+  get isOfCluster(): boolean {
+    return this.replica !== undefined || this.#host.replicates(this.name)
   }
 
   get endSequence(): number {
@@ -306,6 +312,11 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   /** See {@link LevelChanges.beginReplicating}. */
   beginReplicating(): void {
     this.#levels.beginReplicating()
+  }
+
+  /** See {@link LevelChanges.endReplicating}. */
+  endReplicating(): Promise<void> {
+    return this.#levels.endReplicating()
   }
 
   // ---- Publishing -----------------------------------------------------------------------------------------------

@@ -5,15 +5,15 @@ import type { TopicFolders } from '../storage/topic-folders.ts'
 import { wantsReplica } from '../part/level.ts'
 import { TopicSettings } from '../settings/topic-settings.ts'
 import { ClosedTopic } from './closed-topic.ts'
+import { originOf, type Topics } from './dead-letter-source.ts'
 import type { CatalogHooks, TopicWatcher } from './observers.ts'
 import type { PartHost } from './part-host.ts'
 import type { ReplicationState, Topic } from './topic.ts'
 import { PublishFailure } from '../log/outcomes.ts'
 
-interface ReplicatingBroker extends PartHost {
+interface ReplicatingBroker extends PartHost, Topics {
   readonly watcher: TopicWatcher | undefined
   readonly catalog: CatalogHooks | undefined
-  list(): Topic[]
 }
 
 /** The broker's set of open topics. */
@@ -28,8 +28,8 @@ interface OpenTopics {
 }
 
 /**
- * Opens and closes a broker's replicated topics for the cluster layer. They stay closed until the
- * node has compared them with their replica, and close again if it loses the replica.
+ * Knows which of a broker's topics are replicated, and opens them for the cluster layer. They stay
+ * closed until the node has read the cluster's catalog.
  */
 export class ReplicatedTopics implements ReplicationState {
   readonly switchovers = new Map<string, PublishFailure>()
@@ -44,15 +44,29 @@ export class ReplicatedTopics implements ReplicationState {
     this.#topics = topics
   }
 
+  /** Whether a topic, which need not exist, is replicated. */
+  has(name: TopicName): boolean {
+    const { replicator } = this.#broker
+    if (replicator?.isReplicated(name) !== true) return false
+    // A node's stream has all its dead letters and records.
+    return replicator.isStreamless !== true || !this.isOfLocalTopic(name)
+  }
+
+  /** Whether the topic of this name keeps the dead letters or records of a local topic. */
+  isOfLocalTopic(name: TopicName): boolean {
+    return originOf(this.#broker, name)?.isReplicated === false
+  }
+
   /** Keeps a topic that the broker has found at its start closed, if it is replicated. Returns whether it is. */
   addIfReplicated(folder: TopicFolder): boolean {
     const { replicator, topicRules } = this.#broker
     const { name, state } = folder
     if (replicator === undefined) return false
-    if (!replicator.isReplicated(name)) {
+    if (!this.has(name)) {
+      if (replicator.isReplicated(name)) return false
       const isWanted =
         state.isRaised === true ||
-        wantsReplica(new TopicSettings(name, topicRules, folder.readSettings()), state)
+        wantsReplica(name, new TopicSettings(name, topicRules, folder.readSettings()), state)
       if (!isWanted || replicator.raised === undefined) return false
       replicator.raised.names.add(name)
     }
@@ -61,8 +75,8 @@ export class ReplicatedTopics implements ReplicationState {
   }
 
   /**
-   * Replicates an open topic from now on, and copies its backlog. Returns whether the topic is
-   * replicated, which it cannot be while the replicated topics are closed or the disk fails.
+   * Replicates an open topic from now on. Returns whether the topic is replicated, which it cannot
+   * be while the replicated topics are closed or the disk fails.
    */
   raise(topic: Topic): boolean {
     const raised = this.#broker.replicator?.raised
@@ -77,7 +91,7 @@ export class ReplicatedTopics implements ReplicationState {
       this.#broker.logContext.retryQueue.add(`raise ${topic.name}`, () => this.#retryRaise(topic))
       return false
     }
-    raised.copy(topic.own.epoch)
+    if (topic.own.isReplicated) raised.copy(topic.own.epoch)
     topic.list()
     topic.logger.info('replicated from now on, for its durability')
     return true
@@ -178,5 +192,12 @@ export class ReplicatedTopics implements ReplicationState {
       ? 'has not reached NATS yet'
       : 'runs without --replicate-to'
     return `topic ${topic.name} is partitioned, and this nsqd ${cause}: it cannot keep order and deduplication`
+  }
+
+  awaitHome(topic: Topic): PublishFailure {
+    return (
+      this.#broker.catalog?.awaitHome(topic) ??
+      new PublishFailure('replication', 'this nsqd has not reached NATS yet')
+    )
   }
 }

@@ -1,6 +1,6 @@
 import { type ChannelName, isEphemeralName, isWatchingName, type TopicName } from '@tsq/protocol'
 
-import { KEPT } from '../base/dead-letter-names.ts'
+import { isKeptTopic, KEPT } from '../base/dead-letter-names.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { Channel } from '../channel/channel.ts'
 import type { ChannelContext } from '../channel/host.ts'
@@ -37,6 +37,8 @@ export interface ReplicationState {
   readonly areClosed: boolean
   /** Why a partitioned topic without a router refuses publishes; undefined if it accepts them. */
   refusalOf(topic: Topic): string | undefined
+  /** See `CatalogHooks.awaitHome`. */
+  awaitHome(topic: Topic): PublishFailure
 }
 
 /**
@@ -89,7 +91,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     // A topic that is replicated or has messages must be listed. A failed
     // write may have left such a topic marked as unlisted.
     const { firstSequence, endSequence } = own.log
-    if (own.isReplicated || own.log.countBetween(firstSequence, endSequence) > 0)
+    if (own.isOfCluster || own.log.countBetween(firstSequence, endSequence) > 0)
       this.#clearUnlisted()
   }
 
@@ -122,7 +124,12 @@ export class Topic implements PartSet, PartOwner, Publisher {
   }
 
   get isReplicated(): boolean {
-    return this.own.isReplicated
+    return this.own.isOfCluster
+  }
+
+  /** Whether the topic is replicated, and has no log yet that could take a publish. */
+  get needsHome(): boolean {
+    return this.router === undefined && !this.own.isReplicated && this.own.isOfCluster
   }
 
   /**
@@ -138,7 +145,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
   /**
    * Returns the destination for one connection's publishes.
    *
-   * @throws {PublishFailure} if the topic is partitioned and cannot be published to now.
+   * @throws {PublishFailure} if the topic is replicated and cannot be published to now.
    */
   openPublisher(): Publisher {
     const { switchover } = this
@@ -146,7 +153,18 @@ export class Topic implements PartSet, PartOwner, Publisher {
     if (this.router !== undefined) return this.router.openPublisher()
     const refusal = this.settings.isPartitioned ? this.#host.replicated.refusalOf(this) : undefined
     if (refusal !== undefined) throw new PublishFailure('replication', refusal)
+    if (this.needsHome) throw this.#host.replicated.awaitHome(this)
     return this
+  }
+
+  /**
+   * What keeps a consumer from creating a channel now; undefined if nothing does. A channel that is
+   * created before the topic's partition could miss that partition's first messages.
+   */
+  holdOfChannel(name: ChannelName): PublishFailure | undefined {
+    // Dead letters and records stay in the partition of their message.
+    if (!this.needsHome || this.channels.has(name) || isKeptTopic(this.name)) return undefined
+    return this.settings.isPartitioned ? undefined : this.#host.replicated.awaitHome(this)
   }
 
   /**
@@ -161,7 +179,10 @@ export class Topic implements PartSet, PartOwner, Publisher {
   }
 
   get isStale(): boolean {
-    return this.own.isExiting || this.router !== undefined || this.switchover !== undefined
+    const { isExiting, level } = this.own
+    return (
+      isExiting || level.lacksReplica || this.router !== undefined || this.switchover !== undefined
+    )
   }
 
   get isMoved(): boolean {
@@ -209,6 +230,20 @@ export class Topic implements PartSet, PartOwner, Publisher {
     // Suspend both fanouts, so that all channels created below begin with the same message.
     this.suspendFanout()
     part.suspendFanout()
+    this.takeConfiguration(part, isNew)
+    this.#parts = [...this.#parts, part]
+    if (part.kind === 'adopted') this.intake.adopted = [...this.intake.adopted, part.intake]
+    for (const channel of this.channels.values()) joinChannel(channel, part)
+    part.followSettings(this.own)
+    part.setPaused(this.isPaused)
+    if (!wasSuspended) this.resumeFanout()
+    if (part.schedules !== undefined) this.#host.schedulesOpened(this.name)
+  }
+
+  /** Takes the channels that only another log has. @param isNew as for {@link addPart}. */
+  takeConfiguration(part: TopicPart, isNew: boolean): void {
+    const wasSuspended = this.own.fanout.isSuspended
+    this.suspendFanout()
     if (isNew) this.setPaused(part.isPaused)
     let isSettingNew = isNew && this.settings.takeFrom(part.settings)
     for (const { name, isPaused } of part.channels.values()) {
@@ -218,13 +253,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
       if (isPaused) this.setChannelPaused(channel, true)
     }
     if (isSettingNew) this.settingsChanged()
-    this.#parts = [...this.#parts, part]
-    if (part.kind === 'adopted') this.intake.adopted = [...this.intake.adopted, part.intake]
-    for (const channel of this.channels.values()) joinChannel(channel, part)
-    part.followSettings(this.own)
-    part.setPaused(this.isPaused)
     if (!wasSuspended) this.resumeFanout()
-    if (part.schedules !== undefined) this.#host.schedulesOpened(this.name)
   }
 
   removePart(part: TopicPart): void {

@@ -7,7 +7,7 @@ import { DeadLetterQueue } from '../../src/dead/dead-letter-queue.ts'
 import { resolvePosition } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
-import { AdoptedTopics } from '../../src/mounts/adopted-topics.ts'
+import { RestoredTopics } from '../../src/mounts/restored-topics.ts'
 import { peekChannel } from '../../src/peek/peek.ts'
 import { doAll } from '../../src/base/steps.ts'
 import { inputOutput } from '../support/faulty-files.ts'
@@ -181,7 +181,7 @@ describe('a few messages do not keep their segments', () => {
     const dead = pinSegments(new MemoryBroker({ ...OPTIONS, dataPath: '/dead', nodeId: 3 })).broker
     await dead.close()
     const broker = new MemoryBroker(OPTIONS, dead.files, dead.clock)
-    await new AdoptedTopics(broker, { dataPath: '/dead', nodeId: 3 }).opened
+    await new RestoredTopics(broker, { dataPath: '/dead', nodeId: 3 }).opened
     wait(broker)
     assertCompact(broker)
     const consumer = broker.consume()

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
-import { AdoptedTopics } from '../../src/mounts/adopted-topics.ts'
+import { RestoredTopics } from '../../src/mounts/restored-topics.ts'
 import { DATA_PATH, type ManualBroker } from '../support/manual-broker.ts'
 import { RecordingFiles } from '../support/recording-files.ts'
 import { CHANNEL, Ledger, SYNCED_MS } from './ledger.ts'
@@ -84,8 +84,8 @@ export async function enumerateAdoptionCuts(
   return checked
 }
 
-function adopt(broker: ManualBroker): AdoptedTopics {
-  const adopted = new AdoptedTopics(broker, ADOPTED)
+function adopt(broker: ManualBroker): RestoredTopics {
+  const adopted = new RestoredTopics(broker, ADOPTED)
   broker.pass(10)
   return adopted
 }

@@ -2,7 +2,7 @@
 
 import path from 'node:path'
 
-import { AdoptedTopics } from '../../src/mounts/adopted-topics.ts'
+import { RestoredTopics } from '../../src/mounts/restored-topics.ts'
 import { DATA_PATH } from './manual-broker.ts'
 import { MemoryBroker } from './memory-broker.ts'
 
@@ -12,7 +12,7 @@ export function otherNode(nodeId = 8): MemoryBroker {
 }
 
 /** Copies the files of a node as they are now, as after a kill, and serves its topics. */
-export function adopt(own: MemoryBroker, dead: MemoryBroker): AdoptedTopics {
+export function adopt(own: MemoryBroker, dead: MemoryBroker): RestoredTopics {
   for (const file of dead.files.allFiles()) {
     const copy = path.join(adoptedPath(dead.nodeId), path.relative(DATA_PATH, file))
     own.files.makeFolder(path.dirname(copy))
@@ -22,8 +22,8 @@ export function adopt(own: MemoryBroker, dead: MemoryBroker): AdoptedTopics {
 }
 
 /** Reopens the files of an earlier adoption. */
-export function adoptAgain(own: MemoryBroker, nodeId = 8): AdoptedTopics {
-  return new AdoptedTopics(own, { dataPath: adoptedPath(nodeId), nodeId })
+export function adoptAgain(own: MemoryBroker, nodeId = 8): RestoredTopics {
+  return new RestoredTopics(own, { dataPath: adoptedPath(nodeId), nodeId })
 }
 
 function adoptedPath(nodeId: number): string {

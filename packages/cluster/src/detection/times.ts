@@ -184,9 +184,9 @@ export const STANDBY_AWAY_MS = 2 * SILENT_MS.connected
 
 // ---- A node's own stream without an owner -----------------------------------------------------------------------
 
-/** The default of `--adopt-after`. */
-export const ADOPT_AFTER_MS = 15_000
-export const ADOPTION_POLL_MS = 3_000
+/** A node counts as gone after this much silence. Its stream, and the messages that it has fetched, then go to others. */
+export const NODE_GONE_MS = 15_000
+export const STREAM_POLL_MS = 3_000
 /**
  * A stream is reported as quiet after this many polls without a new record. One poll is not enough,
  * because it may fall between two heartbeats.
@@ -196,12 +196,7 @@ export const QUIET_POLLS = 2
  * A longer gap between polls means that this process may have stalled, so the counts of quiet polls
  * are reset.
  */
-export const MAX_ADOPTION_GAP_MS = 6_000
-/**
- * After a stream has lost its NATS leader, a live owner writes to the stream again within this
- * time.
- */
-export const WRITES_AGAIN_MS = ELECTION_MS + HEARTBEAT_MS + WRITE_RETRY_MS
+export const MAX_STREAM_POLL_GAP_MS = 6_000
 
 // ---- A slow node ------------------------------------------------------------------------------------------------
 

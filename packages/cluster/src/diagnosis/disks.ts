@@ -1,4 +1,4 @@
-// Times synced writes on this node's disk, and one on each server of its replica stream.
+// Times synced writes on this node's disk, and one on each server of one of its shards.
 
 import { open, rm } from 'node:fs/promises'
 import path from 'node:path'
@@ -18,7 +18,7 @@ const WRITES = 3
  */
 const PAUSE_MS = 200
 
-/** The node's own replica stream. */
+/** The stream of a shard that the node leads. */
 export interface OwnStream {
   readonly name: string
   /** Resolves once NATS has acknowledged one more record. */

@@ -6,6 +6,7 @@ import type { LocalTopics } from './catalog/local-topics.ts'
 import type { Peers } from './peers/peers.ts'
 import type { Requests } from './peers/requests.ts'
 import type { Shards } from './shards/shards.ts'
+import type { StreamOwner } from '../replication/term/owners.ts'
 
 /** What cluster-wide operations need of the node. */
 export interface OperationsContext {
@@ -20,7 +21,8 @@ export interface OperationsContext {
   readonly peers: Peers
   readonly requests: Requests
   readonly shards: Shards
-  /** The nodes' own replica streams. */
+  /** The streams that nodes of 0.9.0 have created, and their last owners. */
   readonly replicaStreams: ReplicaStreams
+  readonly nodeOwners: () => Promise<StreamOwner[]>
   readonly shardStreams: ReplicaStreams
 }

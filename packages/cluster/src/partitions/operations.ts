@@ -72,14 +72,27 @@ interface KnownLayout {
 export class Operations {
   readonly resizer: Resizer
   readonly numberKeys: NumberKeysMigration
+  readonly converter: Converter
+  /** Called after a change that has left a topic without partitions. */
+  ensureHome: (name: TopicName) => Promise<void> = () => Promise.resolve()
   readonly #context: OperationsContext
-  readonly #converter: Converter
+  /** The topic of each change that is under way. */
+  readonly #changing: TopicName[] = []
 
   constructor(context: OperationsContext) {
     this.#context = context
     this.resizer = new Resizer(context)
     this.numberKeys = new NumberKeysMigration(context, this.resizer)
-    this.#converter = new Converter(context, (name) => this.#confirm(name, this.#deadline(), []))
+    this.converter = new Converter(context, (name) => this.confirm(name))
+  }
+
+  /** Resolves once every node and partition has the topic's entry. @throws if time runs out. */
+  confirm(name: TopicName): Promise<void> {
+    return this.#confirm(name, this.#deadline(), [])
+  }
+
+  isChanging(name: TopicName): boolean {
+    return this.#changing.includes(name)
   }
 
   #deadline(): Deadline {
@@ -98,6 +111,17 @@ export class Operations {
    * @throws {ChangeRefused}, {ResizeFailed}, {TopicFull}, or another error if time ran out. The change may then still take effect.
    */
   async change(name: TopicName, change: Change, options: ChangeOptions = {}): Promise<void> {
+    this.#changing.push(name)
+    try {
+      await this.#change(name, change, options)
+    } finally {
+      this.#changing.splice(this.#changing.indexOf(name), 1)
+    }
+    // A declaration has several changes, of which a later one may state the partitions.
+    if (options.ifVersion === undefined) await this.ensureHome(name)
+  }
+
+  async #change(name: TopicName, change: Change, options: ChangeOptions): Promise<void> {
     const { requestId = this.#newRequestId(), maxPauseMs = PAUSE_MS.default } = options
     const { catalog, clock, quorumTimeoutMs, signal } = this.#context
     const values = change.kind === 'set' ? change.values : {}
@@ -109,7 +133,7 @@ export class Operations {
       checkPartitionable(name)
       const { isStrict = false, warn = ignore } = options
       const request = { values, maxPauseMs, requestId, ifVersion, isStrict, warn }
-      prepared = await prepareFirstPartitions(this.#context, this.#converter, name, request)
+      prepared = await prepareFirstPartitions(this.#context, this.converter, name, request)
       ifVersion = prepared.ifVersion
       before = catalog.get(name)?.layout
     } else if (before !== undefined) {
@@ -138,7 +162,7 @@ export class Operations {
       return true
     }
     const write = async (): Promise<void> => {
-      const plan = isPartitioning ? await this.#plan(name, values, prepared!) : undefined
+      const plan = isPartitioning ? await this.plan(name, values, prepared!) : undefined
       await catalog.update(name, (entry) => {
         const isOutdated = entry.version > (ifVersion ?? Infinity)
         if (!beginChange(entry, clock.wallMs(), requestId)) return addChannels(entry)
@@ -176,7 +200,7 @@ export class Operations {
     if (count === 0) return shareTopic(this.#context, name, isDryRun)
     checkQueueCount(this.#context.catalog.get(name), count)
     const values = { partitions: count }
-    if (isDryRun || !this.#converter.has(name)) {
+    if (isDryRun || !this.converter.has(name)) {
       const growth = await growthOf(this.#context, name, count)
       if (isDryRun || growth.state === 'done' || growth.state === 'missing') return growth
       if (growth.problems.length > 0) throw new ResizeFailed(growth.problems.join('; '))
@@ -190,7 +214,7 @@ export class Operations {
       isStrict: true,
       warn: ignore,
     }
-    const hasEnded = await this.#converter.convert(name, request, PROGRESS_MS)
+    const hasEnded = await this.converter.convert(name, request, PROGRESS_MS)
     const after = await growthOf(this.#context, name, count)
     return hasEnded && after.state !== 'needed'
       ? after
@@ -263,7 +287,8 @@ export class Operations {
     return Math.floor(this.#context.random() * 2 ** 52).toString(36)
   }
 
-  async #plan(
+  /** Chooses the shards of a topic's first partitions, and creates their streams. */
+  async plan(
     name: TopicName,
     values: Partitioning['values'],
     { local, outside }: Prepared,
@@ -280,7 +305,9 @@ export class Operations {
    * The log of a topic's schedules must become one of its partitions, or only the consumers on its
    * leader would get its messages. A wrong "yes" only places a partition less evenly.
    */
-  #mayHaveScheduleLog(topic: TopicName): Promise<boolean> {
+  async #mayHaveScheduleLog(topic: TopicName): Promise<boolean> {
+    if (!this.#context.shards.servedTerms.some(({ shard }) => shard === SCHEDULES_SHARD))
+      return false
     return this.#sync(SCHEDULES_SHARD, { topic, version: 0, asksForLog: true }).then(
       (response) => response.toString() !== NO_LOG,
       () => true,

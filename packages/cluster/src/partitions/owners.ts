@@ -1,10 +1,9 @@
-// Cluster membership according to the nodes' owner records. Unlike announcements, these include nodes that are cut off.
+// The nodes that still have a stream of their own. Unlike announcements, their owner records include nodes that are cut off.
 
 import { NODE_ID_LIMIT, type TopicName } from '@tsq/protocol'
 
 import type { OwnerRecord } from '../replication/record/owner-record.ts'
-import { allOwners } from '../replication/term/owners.ts'
-import type { ReplicaStreams } from '../replication/stream/replica-streams.ts'
+import type { StreamOwner } from '../replication/term/owners.ts'
 import type { Catalog } from './catalog/catalog.ts'
 import type { Placement } from './catalog/changes.ts'
 import { usedShards } from './catalog/entry.ts'
@@ -12,13 +11,13 @@ import { usedShards } from './catalog/entry.ts'
 interface OwnersContext {
   readonly random: () => number
   readonly catalog: Catalog
-  readonly replicaStreams: ReplicaStreams
+  readonly nodeOwners: () => Promise<StreamOwner[]>
   readonly shards: { homeFor(topic: TopicName): number }
 }
 
 /** The nodes that may be running: they have neither stopped nor been fenced by an adopter. */
-export async function liveOwners({ replicaStreams }: OwnersContext): Promise<OwnerRecord[]> {
-  return (await allOwners(replicaStreams))
+export async function liveOwners({ nodeOwners }: OwnersContext): Promise<OwnerRecord[]> {
+  return (await nodeOwners())
     .map(({ ownerRecord }) => ownerRecord)
     .filter(({ from, waitMs }) => from === undefined && waitMs === undefined)
 }
@@ -28,10 +27,10 @@ export async function liveOwners({ replicaStreams }: OwnersContext): Promise<Own
  * count as load. This node would otherwise choose further shards, and create streams that stay empty.
  */
 export async function placement(
-  { catalog, random, replicaStreams, shards }: OwnersContext,
+  { catalog, random, nodeOwners, shards }: OwnersContext,
   newTopic?: TopicName,
 ): Promise<Placement> {
-  const owners = await allOwners(replicaStreams)
+  const owners = await nodeOwners()
   const usedIds = new Set(
     owners.flatMap(({ ownerRecord }) => Object.keys(ownerRecord.epochs).map(Number)),
   )

@@ -127,11 +127,7 @@ export class ReachWatch {
     }
   }
 
-  /**
-   * Whether this node is cut off, and NATS has not taken a write to its own stream since. Another
-   * node may have adopted that stream. Learning so closes all connections, and a client that had
-   * come back too early would wait for its reconnect delay twice.
-   */
+  /** Whether this node is cut off, and NATS has not answered it since. */
   #isReturning({ hasQuorum }: Reach): boolean {
     return this.isCutOff && !hasQuorum
   }

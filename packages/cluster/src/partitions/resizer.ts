@@ -222,9 +222,7 @@ export class Resizer {
       const kept = allPartitions(catalog.get(name)!.layout).slice(0, count)
       return withStreams(this.#context, placed, count, () => kept)
     }
-    throw new Error(
-      `waiting for ${silent.map(({ node }) => node).join(', ')} to respond or be adopted`,
-    )
+    throw new Error(`waiting for ${silent.map(({ node }) => node).join(', ')} to respond`)
   }
 
   /** Ends the pause. Returns why the count was not changed, if this node knows. */

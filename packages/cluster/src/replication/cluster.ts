@@ -17,6 +17,8 @@ export interface Cluster {
   readonly error: string
   /** Turns on `ReplicaStreams.reserveStorage` and `ReplicaStreams.fullBecause`, until `close`. */
   enableReserve?(clock: Clock, nodeId: number, disks?: LocalDisks, makeRoom?: () => void): void
+  /** Gives the reserved storage back, for a shutdown. Never rejects. */
+  releaseReserve?(): Promise<void>
   /** Checks the servers from `start` until `close`. */
   readonly health?: { readonly snapshot: NatsSnapshot; start(clock: Clock): void }
   readonly access?: NatsAccess

@@ -11,7 +11,6 @@ export interface ReplicationTotals {
   /** Publishes refused because the quorum was missing. */
   readonly refused: number
   readonly copiedForwardBytes: number
-  readonly adoptions: number
   /** Records that JetStream acknowledged and no longer has. */
   readonly lostRecords: number
 }
@@ -47,7 +46,6 @@ export class ReplicationMetrics implements ReplicationTotals {
   readonly ackTimes = new Histogram()
   refused = 0
   copiedForwardBytes = 0
-  adoptions = 0
   lostRecords = 0
   /** The local copies of streams that NATS has lost, wholly or in part. */
   readonly strandedFolders = new Set<string>()

@@ -9,8 +9,6 @@ import {
 } from '@tsq/daemon'
 import { isEphemeralName, isRecordTopic } from '@tsq/protocol'
 
-import { ADOPT_AFTER_MS } from '../detection/times.ts'
-
 const GROUP = 'Replication'
 const PATTERN = /^[.a-zA-Z0-9_*-]+$/
 /** Every stream has a replica on this many servers. */
@@ -114,7 +112,7 @@ export const replicationOptions = {
     group: GROUP,
     check: (bytes) =>
       bytes === 0 || bytes >= MIN_STREAM_BYTES ? undefined : 'must be at least 16MiB, or 0',
-    doc: "max_bytes of this node's replica stream, for NATS accounts that require a limit; 0 for unlimited",
+    doc: "max_bytes of each shard's stream, for NATS accounts that require a limit; 0 for unlimited",
   }),
   replicateStandby: boolean({
     flag: 'replicate-standby',
@@ -140,7 +138,7 @@ export const replicationOptions = {
     group: GROUP,
     check: (name) =>
       /^[\w-]{0,64}$/.test(name) ? undefined : 'must be at most 64 letters, digits, "-" or "_"',
-    doc: 'name that separates clusters sharing a NATS account; a node adopts only the backlog of nodes with the same cluster name',
+    doc: 'name that separates clusters sharing a NATS account',
   }),
   replicatedTopics: commaList({
     flag: 'replicated-topics',
@@ -150,13 +148,13 @@ export const replicationOptions = {
       const bad = listOf(patterns).find((pattern) => !PATTERN.test(pattern))
       return bad === undefined ? undefined : `has an invalid topic pattern: ${JSON.stringify(bad)}`
     },
-    doc: 'comma-separated topics to replicate; * matches any characters. Dead letters, finished records and topics with durability=replicated always are, and by default so are jobs and events. A change applies at the next start',
+    doc: 'comma-separated topics to replicate; * matches any characters. Topics with durability=replicated always are, and by default so are jobs and events. A replicated topic stays so until it is deleted',
   }),
   directForwarding: boolean({
     flag: 'direct-forwarding',
     default: true,
     group: GROUP,
-    doc: 'forward publishes to partitioned topics over encrypted connections to the TCP ports of other nsqd, where those can be reached; false sends them all through NATS',
+    doc: 'forward publishes to replicated topics over encrypted connections to the TCP ports of other nsqd, where those can be reached; false sends them all through NATS',
   }),
   quorumTimeoutMs: duration({
     flag: 'quorum-timeout',
@@ -164,21 +162,6 @@ export const replicationOptions = {
     min: 10_000,
     group: GROUP,
     doc: 'how long a publish waits for the NATS servers before it is refused; NATS can take up to 8 s to elect a leader',
-  }),
-  adoptAfterMs: duration({
-    flag: 'adopt-after',
-    default: ADOPT_AFTER_MS,
-    min: 0,
-    check: (ms) => (ms === 0 || ms >= 9_000 ? undefined : 'must be at least 9s, or 0'),
-    group: GROUP,
-    doc: "adopt another node's backlog after this long without a heartbeat; 0 disables adoption",
-  }),
-  adoptStoppedAfterMs: duration({
-    flag: 'adopt-stopped-after',
-    default: 300_000,
-    min: 0,
-    group: GROUP,
-    doc: "how long other nodes wait before adopting this node's backlog after a graceful shutdown",
   }),
 }
 
@@ -189,8 +172,6 @@ export interface ReplicationOptions {
   readonly replicateStandby?: boolean
   readonly replicatedTopics: string
   readonly quorumTimeoutMs: number
-  readonly adoptAfterMs: number
-  readonly adoptStoppedAfterMs: number
 }
 
 /** Splits a comma-separated list. */
@@ -201,7 +182,7 @@ export function listOf(list: string): string[] {
     .filter((part) => part !== '')
 }
 
-/** Returns the filter for `--replicated-topics`. Dead-letter topics always match, or dead-lettering would lose a message's replica. */
+/** Returns the filter for `--replicated-topics`. Dead letters and records always match, and the broker exempts those of local topics. */
 export function topicFilter(patterns: string): (name: string) => boolean {
   const alternatives = listOf(patterns).map((pattern) =>
     pattern

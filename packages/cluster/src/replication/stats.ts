@@ -6,8 +6,10 @@ import type { Diagnosis, NatsSnapshot, ReplicationSnapshot } from '@tsq/admin/st
 import type { ReplicationMetrics, ReplicationTotals } from './metrics.ts'
 import { REPLICAS, type Replicas } from './stream/replica-streams.ts'
 
+const MAX_UNMOVED = 20
+
 /**
- * The state of the node's own stream.
+ * The state of the node's replication.
  * - `connecting`: not opened since the start.
  * - `stating`: writable, and the initial sync is still copying older messages.
  * - `open`: writable and fully synced.
@@ -18,7 +20,7 @@ export type StreamState = 'connecting' | 'stating' | 'open' | 'no quorum' | 'ful
 
 /** Read on every stats request, so all getters must be cheap. */
 export interface ReplicationView {
-  /** The name of this node's replica stream, which `/stats` calls `home`; undefined until there is one. */
+  /** The name of the stream that 0.9.0 has left this node, which `/stats` calls `home`. */
   readonly streamName: string | undefined
   readonly state: StreamState
   /** NATS's reason for not acknowledging records, if it gave one; otherwise empty. */
@@ -26,29 +28,40 @@ export interface ReplicationView {
   readonly term: number
   /** Whether every NATS server syncs before it acknowledges; undefined if that could not be checked. */
   readonly isSynced: boolean | undefined
-  /** The replicas of this node's replica stream; undefined while NATS does not report them. */
+  /** The replicas of the stream that has the fewest; undefined while NATS does not report them. */
   readonly replicas?: Replicas | undefined
   /** Undefined until a NATS server has been connected. */
   readonly nats?: NatsSnapshot | undefined
   /** Undefined unless the node has a problem. Reading it starts the tests for a later request. */
   readonly diagnosis?: Diagnosis | undefined
-  /** The size of this node's replica stream. */
+  /** The size of the streams that this node writes. */
   readonly streamBytes: number
   /** Written here and not acknowledged yet. */
   readonly waitingBytes: number
-  /** Acknowledged messages that exist only on this node's disk, because they were published before the stream existed. */
+  /** Acknowledged messages that exist only on this node's disk, because they were published before the topic was replicated. */
   readonly unreplicatedBytes: number
   /** How long ago the quorum acknowledged a record; undefined before the first one. */
   readonly sinceOkMs: number | undefined
-  /** Streams being restored or served, and settled ones for an hour. */
+  /** The streams of other nodes that this node is restoring, or moving into shards. */
   readonly adopted: readonly AdoptedStream[]
-  /** Streams without heartbeats that no node has adopted yet, as this node sees them. */
+  /** Streams without heartbeats that no node has claimed yet, as this node sees them. */
   readonly silent: readonly SilentStream[]
+  readonly unmoved?: readonly UnmovedTopic[]
   readonly totals: ReplicationTotals
   readonly cluster?: ClusterView
   /** The patterns of `--replicated-topics`. */
   readonly topicPatterns?: string
   isReplicated(topic: string): boolean
+}
+
+/** A topic that has no home yet, or has messages outside the shards, after an attempt has failed. */
+export interface UnmovedTopic {
+  readonly topic: string
+  readonly reason: string
+  /** How long it has been due. */
+  readonly ms: number
+  /** Whether this node refuses its publishes meanwhile. */
+  readonly isRefusing: boolean
 }
 
 export interface KnownOwner {
@@ -60,9 +73,9 @@ export interface KnownOwner {
 /** This node's place in the cluster, and what it has seen NATS lose. */
 export interface ClusterView {
   readonly address: string
-  readonly peers: readonly KnownOwner[]
+  /** The other nodes that run, or have a stream. */
+  readonly peers: readonly (Pick<KnownOwner, 'address'> & Partial<KnownOwner>)[]
   readonly isStandingDown: boolean
-  readonly neverAdopts: boolean
   readonly shards: NonNullable<ReplicationSnapshot['shards']>
   /** Why it could not restore a shard that has no leader. */
   readonly shardError: string | undefined
@@ -75,13 +88,13 @@ export interface ClusterView {
   readonly unverifiedFolders: readonly string[]
 }
 
-/** A stream that this node adopted from a dead one. */
+/** The stream of a node that is gone, which this node has claimed. */
 export interface AdoptedStream {
   readonly streamName: string
   /** The dead node's `broadcast-address:http-port`, which is how nsqadmin identifies nodes. */
   readonly from: string
-  /** Being restored to this disk, being delivered from it, or fully delivered. */
-  readonly state: 'reading' | 'served' | 'settled'
+  /** Being restored to this disk, or being moved from there into shards. */
+  readonly state: 'reading' | 'served'
   /** The backlog at the time of the adoption; undefined until the stream is restored. */
   readonly messageCount: number | undefined
   /** The remaining backlog: see {@link messagesLeft}. */
@@ -128,7 +141,7 @@ export function messagesLeft(topics: Iterable<TopicPart>): number {
 
 /** `replication` in `/stats?format=json`. */
 export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot {
-  const { nats, diagnosis, topicPatterns = '*' } = view
+  const { nats, diagnosis, topicPatterns = '*', unmoved = [] } = view
   return {
     home: view.streamName ?? null,
     state: view.state,
@@ -161,6 +174,15 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
       due_ms: dueMs ?? null,
       ...(isDrained === true && { drained: true }),
     })),
+    ...(unmoved.length > 0 && {
+      unmoved_count: unmoved.length,
+      unmoved: unmoved.slice(0, MAX_UNMOVED).map(({ topic, reason, ms, isRefusing }) => ({
+        topic,
+        reason,
+        age_ms: Math.round(ms),
+        refusing: isRefusing,
+      })),
+    }),
     ...(topicPatterns !== '*' && { replicated_topics: topicPatterns }),
     ...(nats && { nats }),
     ...(diagnosis && { diagnosis }),
@@ -173,7 +195,7 @@ function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
   const { adoptionRoomBytes: roomBytes = Infinity, unfollowedShardBytes, deliveredCopies } = view
   return {
     address,
-    peers: peers.map((peer) => ({ address: peer.address, home: peer.streamName })),
+    peers: peers.map((peer) => ({ address: peer.address, home: peer.streamName ?? '' })),
     shards: view.shards,
     ...(Number.isFinite(roomBytes) && { adoption_room_bytes: Math.max(Math.floor(roomBytes), 0) }),
     ...(unfollowedShardBytes.length > 0 && { unfollowed_shard_bytes: unfollowedShardBytes }),
@@ -184,7 +206,6 @@ function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
       })),
     }),
     ...(isStandingDown && { standing_down: true }),
-    ...(view.neverAdopts && { never_adopts: true }),
     ...(shardError !== undefined && { shard_error: shardError }),
     ...(losses.length > 0 && {
       losses: losses.map(
@@ -209,7 +230,7 @@ export function replicationLines(replication: ReplicationSnapshot): string[] {
   return [
     'Replication:',
     [
-      `   [${(home ?? 'no replica stream yet').padEnd(15)}]`,
+      `   [${(home ?? 'shards').padEnd(15)}]`,
       `state: ${state}${error === '' ? '' : ` (${error})`}`,
       `term: ${term}`,
       `waiting: ${replication.waiting_bytes}`,

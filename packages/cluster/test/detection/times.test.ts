@@ -89,13 +89,13 @@ const RULES: readonly (readonly [rule: string, ms: number, is: '<' | '<=', other
     'a live owner writes before its stream is reported as quiet',
     times.HEARTBEAT_MS,
     '<',
-    times.QUIET_POLLS * times.ADOPTION_POLL_MS,
+    times.QUIET_POLLS * times.STREAM_POLL_MS,
   ],
   [
     'polls on time do not look like a stall',
-    times.ADOPTION_POLL_MS,
+    times.STREAM_POLL_MS,
     '<',
-    times.MAX_ADOPTION_GAP_MS,
+    times.MAX_STREAM_POLL_GAP_MS,
   ],
   [
     'the Raft term of an idle shard changes before a follower can campaign against it',

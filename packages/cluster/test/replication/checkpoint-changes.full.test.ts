@@ -120,7 +120,15 @@ test('a cancel that is confirmed while a whole checkpoint is encoded survives a 
   assert.equal(encoding.next().done, false)
   const cancel = { isConfirmed: false }
   void cancelMessage(topic, topic.own.intake.idOf(10))
-    .then(() => first.replication.written())
+    .then(() =>
+      first.replication.replicator
+        .replicaOf('t' as never, 0, { onAcked() {}, onFailed() {} })
+        .written()
+        .then(
+          () => true,
+          () => false,
+        ),
+    )
     .then((isWritten) => (cancel.isConfirmed = isWritten))
   await pass(nodes, 2_000)
   topic.own.replica!.takeChannel('c', doAll(encoding)!, false)

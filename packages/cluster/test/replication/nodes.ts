@@ -8,6 +8,7 @@ import { MemoryBroker } from '@tsq/broker/testing'
 import { silentLogger } from '@tsq/daemon'
 
 import type { Replication } from '../../src/replication.ts'
+import { giveNodeStream } from '../support/node-stream.ts'
 import { emptyDisk, HARSHEST_CUT } from './disks.ts'
 import { MemoryStreams } from './stream/memory-streams.ts'
 import { replicationOver, StreamLink } from './stream-link.ts'
@@ -34,7 +35,6 @@ export class TestNode {
     files = emptyDisk(),
     options: Partial<BrokerOptions> = {},
     replicatedTopics = '*',
-    adoptStoppedAfterMs = 300_000,
   ) {
     this.nodeId = nodeId
     this.files = files
@@ -46,7 +46,8 @@ export class TestNode {
     const logger = { ...silentLogger(), info: note, warn: note, error: note }
     const { maxRecordBytes } = replicaStreams
     const node = { nodeId, dataPath: '/data', files, logger, maxRecordBytes, replicatedTopics }
-    this.replication = replicationOver(this.link, { ...node, adoptStoppedAfterMs })
+    giveNodeStream(replicaStreams, files, nodeId)
+    this.replication = replicationOver(this.link, node)
     this.broker = new MemoryBroker(
       { nodeId, ...options },
       files,

@@ -294,7 +294,13 @@ test("an operator's change without a quorum is confirmed once the stream has it"
   topic.emptyChannel(first.broker.channel('t', 'c'))
   let isWritten: boolean | undefined
   const write = async (): Promise<void> => {
-    isWritten = await first.replication.written()
+    isWritten = await first.replication.replicator
+      .replicaOf('t' as never, 0, { onAcked() {}, onFailed() {} })
+      .written()
+      .then(
+        () => true,
+        () => false,
+      )
     first.link.isCut = true
   }
   void write()

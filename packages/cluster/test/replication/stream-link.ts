@@ -82,12 +82,11 @@ export function replicationOver(
     files: LogFiles
     logger: Logger
     maxRecordBytes: number
-    adoptStoppedAfterMs?: number
     replicatedTopics?: string
   },
 ): Replication {
   const { nodeId, dataPath, files, logger, maxRecordBytes } = node
-  const { adoptStoppedAfterMs = 300_000, replicatedTopics = '*' } = node
+  const { replicatedTopics = '*' } = node
   const address = `b${nodeId}:4150`
   const identity = { node: address, tcp: address, http: `b${nodeId}:4151`, version: 'test' }
   const settings = {
@@ -96,8 +95,6 @@ export function replicationOver(
     replicateMonitor: '',
     replicatedTopics,
     quorumTimeoutMs: 15_000,
-    adoptAfterMs: 15_000,
-    adoptStoppedAfterMs,
     syncTimeoutMs: 2_000,
   }
   return new Replication(settings, {

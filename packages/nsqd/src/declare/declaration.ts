@@ -443,20 +443,6 @@ export class Declaration {
       // Until its version was recorded, another channel may have changed the topic on another node.
       await this.#write(undefined, () => ({ change: planTopic().change, warnings: [] }))
     }
-    const { settings } = this.topic
-    const hasKeysOrIds = ['order_by', 'dedupe_by'].some(
-      (name) => (given.settings[name] ?? 'off') !== 'off',
-    )
-    if (
-      this.#isReplicated &&
-      (settings.isDeclared || hasKeysOrIds) &&
-      !settings.isPartitioned &&
-      !('partitions' in given.settings)
-    )
-      this.warnings.push(
-        `the topic is not partitioned, so ids and order hold on each node only, and workers must connect to every node. ` +
-          `Run "tsq cluster grow ${this.#name}", which keeps its messages and ids`,
-      )
   }
 
   /** An application that needs an order must not run without it. @throws {ChangeRefused} */

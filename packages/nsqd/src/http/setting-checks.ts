@@ -108,7 +108,7 @@ function levelWarnings({ name, own, settings }: Topic): string[] {
   if (own.level.refusal !== undefined)
     return [`publishes are refused here: ${own.level.refusal.message}`]
   const { durability } = settings.forTopic()
-  if (!own.isReplicated || durability === 'unset' || durability === 'replicated') return []
+  if (!own.isOfCluster || durability === 'unset' || durability === 'replicated') return []
   return [`durability=${durability} is only the minimum: topic ${name} stays replicated`]
 }
 

@@ -9,6 +9,7 @@ import {
   type Position,
   PublishFailure,
   resolvePosition,
+  Switchover,
   type Topic,
   TopicFull,
 } from '@tsq/broker'
@@ -94,6 +95,9 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
       // A channel with a position is created below, and declared by `declareLate`.
       if (isUndeclared && request.from === undefined && !topic.refusalOfChannel(channel))
         return this.#declare(topicName, channel)
+      const hold = topic.holdOfChannel(channel)
+      if (hold instanceof Switchover) return hold.ended
+      if (hold !== undefined) throw hold
       const from = request.from && startOfChannel(topic, channel, request.from)
       if (from instanceof Promise) return from.catch(refuseStart)
       const creating = topic.router?.ensureChannel(channel, from)

@@ -104,6 +104,7 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
     async function open(name: TopicName, message: ScheduledMessage): Promise<TopicPart> {
       broker.checkExists(name)
       checkNotDeleted(name)
+      await coordinator.homes.ensure(broker.internalTopic(name).name)
       if (find(name) === undefined && catalog.get(name)?.layout === undefined) {
         const share = broker.random()
         leader!.addLog(name, scheduleIdPrefix(await coordinator.operations.spareNodeId(), share))

@@ -498,6 +498,8 @@ export class Session
     // Announce an unlisted topic, so that other consumers find it too. Otherwise only this channel
     // would get the topic's first messages.
     if (!isWatching && !isEphemeralName(channelName)) topic.list()
+    const hold = topic.holdOfChannel(channelName)
+    if (hold !== undefined) throw hold
     const from = given && startOfChannel(topic, channelName, given)
     if (from instanceof Promise) {
       this.#retryAfter(from, 'E_SUB_FAILED', 'SUB')

@@ -57,7 +57,7 @@ for (const leave of ['stop', 'kill'] as const) {
 test('a deletion reaches the adopted messages of a node with a fast clock', async () => {
   const { cluster } = await deletedWhileAway(HOUR_MS, 'kill')
   assert.deepEqual(await delivered(cluster, 30_000), [])
-  assert.equal(cluster.listening[0]!.replication.totals.adoptions, 1)
+  assert.equal(cluster.listening[0]!.replication.adopted.length, 1)
 })
 
 for (const aheadMs of [HOUR_MS, -HOUR_MS]) {

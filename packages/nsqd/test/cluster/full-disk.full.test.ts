@@ -71,12 +71,12 @@ for (const end of ['kill', 'stop'] as const) {
   })
 
   test(`an unpartitioned topic is served on a full disk after a ${end}`, async () => {
-    const cluster = await clusterWith({}, { adoptAfterMs: 0 })
+    const cluster = await clusterWith({}, {})
     const node = cluster.listening[0]!
     for (const id of IDS) assert.ok(await publishTo(cluster, node, { id, key: 0, padding }))
     cluster.diskOf(node.nodeId).fill(0)
     await cluster.timeline.wait(Promise.resolve(node[end]()))
-    cluster.restart(node, { adoptAfterMs: 0 })
+    cluster.restart(node, {})
     await cluster.timeline.pass(2_000)
     assert.deepEqual(await drain(cluster), IDS)
   })

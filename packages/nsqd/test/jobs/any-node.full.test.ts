@@ -43,7 +43,7 @@ interface Cluster {
 async function start(): Promise<Cluster> {
   const simulated = new SimulatedCluster(SEED)
   const { timeline } = simulated
-  for (let i = 0; i < 3; i++) simulated.add(undefined, undefined, { adoptAfterMs: 60_000 })
+  for (let i = 0; i < 3; i++) simulated.add(undefined, undefined, {})
   await timeline.until(() => simulated.listening.length === 3, 10_000)
   const nodes = simulated.listening.map((process): Node => {
     const api = new SimulatedApi(process)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 
-import { messagesLeft, SettledStreams } from '@tsq/cluster/testing'
+import { messagesLeft } from '@tsq/cluster/testing'
 import type { StatsSnapshot } from '@tsq/admin/stats'
 
 import type { Nsqd } from '../../src/nsqd.ts'
@@ -143,16 +143,5 @@ describe('an adopted stream', () => {
     await post(nsqd, '/channel/empty?topic=orders&channel=fast')
     await post(nsqd, '/pub?topic=without-a-channel', 'x')
     assert.equal(messagesLeft(nsqd.broker.list().map(({ own }) => own)), 5)
-  })
-
-  it('is listed for an hour after it is settled, up to a limit', () => {
-    const settled = new SettledStreams()
-    settled.add(adoptedStream({ depth: 3 }), 0)
-    const [logged] = settled.list(3_599_999)
-    assert.deepEqual([logged?.state, logged?.depth, logged?.messageCount], ['settled', 0, 120_431])
-    assert.deepEqual(settled.list(3_600_000), [])
-    for (let i = 0; i < 50; i++) settled.add(adoptedStream({ streamName: `${i}_x` }), i)
-    const replicaStreams = settled.list(100).map(({ streamName }) => streamName)
-    assert.deepEqual([replicaStreams.length, replicaStreams[0]], [20, '49_x'])
   })
 })

@@ -27,7 +27,6 @@ export function fakeReplication(given: Partial<ReplicationView> = {}): Replicati
       ackTimes,
       refused: 2,
       copiedForwardBytes: 100,
-      adoptions: 1,
       lostRecords: 0,
     },
     isReplicated: (topic) => topic === 'orders',

@@ -87,20 +87,14 @@ export class SimulatedMachine {
 
   #newProcess(): SimulatedNode | PlainNode {
     const cluster = this.#cluster
-    const {
-      nodeId,
-      replicateTo,
-      msgTimeoutMs,
-      adoptStoppedAfterMs,
-      httpAddress: address,
-    } = this.#options
+    const { nodeId, replicateTo, msgTimeoutMs, httpAddress: address } = this.#options
     const left = this.#node?.files
     const files =
       (this.#hasLostPower ? left?.afterPowerCut(HARSHEST_CUT) : left?.afterKill()) ?? emptyDisk()
     this.#hasLostPower = false
     return replicateTo === ''
       ? new PlainNode(cluster.timeline, cluster.random, this.#options, files)
-      : cluster.add(nodeId, files, { address, msgTimeoutMs, adoptStoppedAfterMs, maxSkewMs: 10 })
+      : cluster.add(nodeId, files, { address, msgTimeoutMs, maxSkewMs: 10 })
   }
 
   /** Returns false if it refuses the connection. */

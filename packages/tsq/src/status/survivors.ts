@@ -92,5 +92,5 @@ function peersOf(node: NodeReport, nodes: readonly NodeReport[]): NodeReport[] {
 }
 
 function adoptersOf(node: NodeReport, nodes: readonly NodeReport[]): NodeReport[] {
-  return peersOf(node, nodes).filter(({ replication }) => replication!.never_adopts !== true)
+  return peersOf(node, nodes)
 }

@@ -164,7 +164,13 @@ export const REPLICATION = object(
     nats: ref('NatsStats', NATS),
     diagnosis: ref('Diagnosis', DIAGNOSIS),
     standing_down: boolean('True if this node leads no shards because it has been tombstoned.'),
-    never_adopts: boolean('True if this node runs with `--adopt-after=0`.'),
+    unmoved_count: integer(
+      'How many topics have failed to get their leader, or to move a log to it.',
+    ),
+    unmoved: list(
+      object({ topic: text(), reason: text(), age_ms: integer(), refusing: boolean() }),
+      'Up to 20 of those topics, each with the `reason`, the time for which it has been due, and whether this node is `refusing` its publishes.',
+    ),
     shards: list(
       object({ shard: integer(), term: integer() }),
       "The cluster's shards, each with its number `shard`, and the `term` in which this node serves it, or 0.",

@@ -39,6 +39,7 @@ export interface PartCore extends PartState {
   readonly isWithholding: boolean
   readonly isExiting: boolean
   readonly isReplicated: boolean
+  readonly isOfCluster: boolean
   replica: TopicReplica | undefined
   reusedIds: ReusedIds | undefined
   conversion: ConversionMark | undefined

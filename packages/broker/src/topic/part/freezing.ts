@@ -32,7 +32,7 @@ export function thaw(part: PartCore): void {
 export function checkConversion(part: PartCore): void {
   const { conversion, log } = part
   if (conversion === undefined) return
-  if (part.isReplicated && log.countBetween(conversion.end, log.endSequence) === 0) return
+  if (part.isOfCluster && log.countBetween(conversion.end, log.endSequence) === 0) return
   part.logger.warn('keeping its messages, although a partition may have a copy of them')
   thaw(part)
 }

@@ -33,9 +33,10 @@ export class LevelChanges {
   openReplica(): void {
     const part = this.#part
     const replicator = this.#host.replicator!
+    part.level.isRaised ||= replicator.raised?.names.has(part.name) === true
+    if (replicator.isStreamless === true) return
     part.replica = replicator.replicaOf(part.name, part.epoch, this.#events)
     this.#folder!.replica = part.replica
-    part.level.isRaised ||= replicator.raised?.names.has(part.name) === true
   }
 
   /** Puts the log at the level that its settings and marks ask for. */
@@ -86,5 +87,26 @@ export class LevelChanges {
     this.openReplica()
     this.apply()
     this.#events.onAcked()
+  }
+
+  /**
+   * Goes on without the replica, and resolves once the disk alone has everything. No publish may be
+   * waiting for the replica.
+   *
+   * @throws file system errors. The call can then be repeated.
+   */
+  async endReplicating(): Promise<void> {
+    const part = this.#part
+    const { log, saver } = part
+    part.replica = this.#folder!.replica = undefined
+    // `apply` leaves a log of records alone.
+    log.setLevel(isRecordTopic(part.name) ? 'write' : part.level.ackAfter, undefined)
+    this.apply()
+    if (log.countBetween(log.firstSequence, log.endSequence) === 0) return
+    await part.moves.syncSuccessors(log, [log.firstSequence, log.committedSequence])
+    if (part.isExiting) return
+    saver.saveDurably()
+    const [error] = saver.unsaved.values()
+    if (error !== undefined) throw error
   }
 }

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import type { AdoptedTopics } from '../../../src/mounts/adopted-topics.ts'
+import type { RestoredTopics } from '../../../src/mounts/restored-topics.ts'
 import type { Lender } from '../../../src/log/memory/chunk.ts'
 import { adopt, adoptAgain, otherNode } from '../../support/adoption.ts'
 import { Consumer } from '../../support/consumer.ts'
@@ -73,7 +73,7 @@ class ModelConsumer extends Consumer {
 class Harness {
   readonly own = new MemoryBroker({ maxBytesPerFile: 1_024 })
   readonly channels = new Map<string, ModelChannel>()
-  readonly adopted = new Map<number, AdoptedTopics>()
+  readonly adopted = new Map<number, RestoredTopics>()
   consumers: ModelConsumer[] = []
   #published = 0
 
@@ -182,7 +182,7 @@ class Harness {
       this.own.advance(STEP_MS)
     }
     for (const [name, { pending }] of this.channels) assert.deepEqual([...pending.keys()], [], name)
-    for (const adopted of this.adopted.values()) assert.equal(adopted.unsettled, 0)
+    for (const adopted of this.adopted.values()) assert.equal(adopted.parts.length, 0)
     await this.own.close()
   }
 }

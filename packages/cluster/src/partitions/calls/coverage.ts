@@ -8,7 +8,7 @@ import type { KnownOwner } from '../../replication/stats.ts'
 export interface Holdings {
   /** The shards that the node leads with a mandate, each with its term. */
   readonly shards: readonly (readonly [shard: number, term: number])[]
-  /** The replica streams that the node serves: its own and those it has adopted. */
+  /** The node's data path and its own stream, while its replicated topics are open. */
   readonly streams: readonly string[]
   /** The shards that have a part of the topic, according to the node's catalog. */
   readonly neededShards: readonly number[]

@@ -6,6 +6,7 @@
 import type { Position } from '@tsq/broker'
 
 import { array, type Codec } from '../../json-codec.ts'
+import type { InheritedState } from '../../replication/record/owner-record.ts'
 import type {
   ChannelEntry,
   Conversions,
@@ -144,6 +145,15 @@ const ENTRY = object<TopicEntry>({
   operations: ['operations', array(versioned(OPERATION))],
   requests: 'requests',
   outside: 'outside',
+  nodeStreams: [
+    'nodeStreams',
+    object<InheritedState>({
+      epochs: 'epochs',
+      settled: 'settled',
+      adoptedUpTo: 'adoptedUpTo',
+      reselectedAt: 'reselectedAt',
+    }),
+  ],
   conversions: [
     'conversions',
     object<Conversions>({ committed: 'committed', cancelled: 'cancelled' }),

@@ -7,6 +7,7 @@ import type { Position, RawValue } from '@tsq/broker'
 import { fieldsOf, type ChannelName, type TopicName } from '@tsq/protocol'
 
 import type { StreamPosition } from '../../replication/metrics.ts'
+import type { InheritedState } from '../../replication/record/owner-record.ts'
 
 export const CATALOG_FORMAT = 1
 /** This shard has a log of each unpartitioned topic that has schedules. */
@@ -154,8 +155,10 @@ export interface TopicEntry extends Scope {
   /** The latest one. It is obsolete if the topic was deleted since. */
   restore?: Restore | undefined
   conversions?: Conversions | undefined
-  /** For a partitioned topic: the nodes' replica streams that may still have messages of it. */
+  /** For a partitioned topic: the nodes' streams and data paths that may still have messages of it. */
   outside?: readonly string[] | undefined
+  /** Only in the entry that `DeletedStreams` keeps. */
+  nodeStreams?: InheritedState | undefined
 }
 
 /** Undefined while a conversion can still end either way. */

@@ -2,6 +2,7 @@ import {
   type Broker,
   type CatalogHooks,
   PublishFailure,
+  RestoredTopics,
   type Topic,
   type TopicPart,
   type TopicRouter,
@@ -36,6 +37,7 @@ export interface LocalTopicsHost {
   hasFollowed(part: TopicPart): boolean
   /** Called first for each log that was read from disk. */
   opened(part: TopicPart): void
+  awaitHome(topic: Topic): PublishFailure
 }
 
 /** Keeps the broker's topics in sync with the catalog. */
@@ -88,6 +90,10 @@ export class LocalTopics implements CatalogHooks {
     return (entry?.partitionCount ?? 0) === 0 ? lostPartitions(topic) : undefined
   }
 
+  awaitHome(topic: Topic): PublishFailure {
+    return this.#host.awaitHome(topic)
+  }
+
   /** Applies an entry that has just been read. */
   entryChanged({ name }: TopicEntry): void {
     // A topic that is not replicated takes publishes while this node is cut off from the catalog.
@@ -98,6 +104,7 @@ export class LocalTopics implements CatalogHooks {
     const sinceMs = Math.max(Math.min(wallMs, clock.wallMs() - (clock.now() - nowMs)), 0)
     const may = isCurrent ? ALWAYS : onlyIf((part) => !hasMessagesSince(part, sinceMs))
     this.#update(name, this.#restored.restrict(may))
+    for (const mount of this.#broker.mounts) if (mount instanceof RestoredTopics) mount.update(name)
   }
 
   #update(name: TopicName, may: MayDiscard): void {
@@ -115,7 +122,7 @@ export class LocalTopics implements CatalogHooks {
     this.#host.updateShards(name)
   }
 
-  /** A draining node, or one without its replica stream, gets the topic when it is next needed. */
+  /** A draining node, or one whose replicated topics are closed, gets the topic when it is next needed. */
   #create({ name, layout }: TopicEntry): void {
     // Only requests write to the catalog, so somebody has created it on purpose.
     this.#broker.formerSettings.forget(name)

@@ -13,7 +13,7 @@ export interface ParticipantContext extends OperationsContext {
   servedStreams(): readonly string[]
   /** Makes sure that a shard exists and has a leader. */
   useShard(shard: number): void
-  /** Whether this node's own and adopted streams have, in time, stored everything done so far. */
+  /** Whether this node's own and restored streams have, in time, stored everything done so far. */
   written(): Promise<boolean>
   /** Turns the messages that plain consumers have in flight from these logs into leases. */
   leaseInFlight(parts: readonly TopicPart[]): void

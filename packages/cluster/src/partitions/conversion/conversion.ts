@@ -236,7 +236,7 @@ export class Conversion {
   }
 
   /**
-   * Takes the least used shards, and among those one that needs no handover. If NATS creates no stream, those that have one come first.
+   * Takes the shards that need no handover, and among those the least used. If NATS creates no stream, those that have one come first.
    *
    * @param leaders of each shard that can take a copy.
    */
@@ -249,8 +249,13 @@ export class Conversion {
     const exists = (shard: number): number => Number(createdShards.includes(shard))
     const load = (shard: number): number => usedShards.filter((one) => one === shard).length
     return sourcesOf(this.#members).map(({ member, source }, i) => {
+      const moves = (shard: number): number =>
+        Number((leaders.get(shard) ?? member.id) !== member.id)
       const leads = (shard: number): number => Number(leaders.get(shard) === member.id)
-      free.sort((a, b) => exists(b) - exists(a) || load(a) - load(b) || leads(b) - leads(a))
+      free.sort(
+        (a, b) =>
+          exists(b) - exists(a) || moves(a) - moves(b) || load(a) - load(b) || leads(b) - leads(a),
+      )
       return { node: member.id, source, shard: free.shift()!, idPrefix: this.#idPrefix(plan, i) }
     })
   }

@@ -65,7 +65,11 @@ function record(entry: TopicEntry, outcome: keyof Conversions, id: string): void
 }
 
 /** What the nodes have reported must not undo a later change. */
-function withChangesSince(plan: Partitioning, entry: TopicEntry, since: number): Partitioning {
+export function withChangesSince(
+  plan: Partitioning,
+  entry: TopicEntry,
+  since: number,
+): Partitioning {
   const update = <T extends LocalScope>(local: T, scope: Scope): T => ({
     ...local,
     settings: { ...local.settings, ...settingsSince(scope, since) },

@@ -20,7 +20,7 @@ import { sourcesOf, type Survey, survey } from './survey.ts'
 /** How long a change waits for a conversion. */
 const COPY_WAIT_MS = { operator: 45_000, declaration: 5_000 }
 /** This much is copied well within a request's timeout. Only an order or ids are worth a longer wait. */
-const QUICK_COPY_BYTES = 32 * 1024 * 1024
+export const QUICK_COPY_BYTES = 32 * 1024 * 1024
 
 export interface FirstPartitionsRequest extends ConversionRequest {
   /** As in `ChangeOptions`. */
@@ -44,7 +44,7 @@ export async function prepareFirstPartitions(
   name: TopicName,
   request: FirstPartitionsRequest,
 ): Promise<Prepared> {
-  const { broker, catalog, topics } = context
+  const { broker, catalog } = context
   const ask = (): Promise<Survey> => retryForQuorum(context, () => survey(context, name))
   const entry = (): TopicEntry => catalog.get(name) ?? emptyEntry(name)
   let { ifVersion } = request
@@ -67,9 +67,7 @@ export async function prepareFirstPartitions(
       if (outsideOf(found).length > 0) request.warn(`no messages were moved: ${error.message}`)
     }
   }
-  const agreed = agreementOf(found.members, request.values).topic ?? topics.describe(name)
-  const isFixed = fixesKeys(context.peers, Number(request.values['partitions']))
-  const local = isFixed ? withFixedKeys(agreed, request.values) : agreed
+  const local = preparedFrom(context, name, found, request.values)
   // As in a conversion, but only for `tsq cluster grow`, which promises one node's behaviour.
   const isGrowing = request.isStrict && ifVersion === undefined
   const spreads =
@@ -80,6 +78,17 @@ export async function prepareFirstPartitions(
     outside: outsideOf(found),
     ifVersion,
   }
+}
+
+/** The topic as its nodes have it, in the form that its partitions need. */
+export function preparedFrom(
+  { peers, topics }: OperationsContext,
+  name: TopicName,
+  { members }: Survey,
+  values: ConversionRequest['values'],
+): LocalTopic {
+  const agreed = agreementOf(members, values).topic ?? topics.describe(name)
+  return fixesKeys(peers, Number(values['partitions'])) ? withFixedKeys(agreed, values) : agreed
 }
 
 /** @throws {ResizeFailed} if messages stay where they are. */
@@ -102,12 +111,12 @@ async function moveMessages(
   throw new StillCopying(`its messages are still being copied, as "tsq cluster grow ${name}" shows`)
 }
 
-function outsideOf({ members, unseen }: Survey): string[] {
+export function outsideOf({ members, unseen }: Survey): string[] {
   const seen = members.flatMap(({ report }) => (report.sources.length > 0 ? report.streams : []))
   return [...seen, ...unseen]
 }
 
-function hasOrderOrIds(members: readonly Member[]): boolean {
+export function hasOrderOrIds(members: readonly Member[]): boolean {
   return members
     .flatMap(({ report: { topic } }) => (topic === undefined ? [] : [topic, ...topic.channels]))
     .some(({ settings }) =>

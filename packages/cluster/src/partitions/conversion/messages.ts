@@ -52,7 +52,7 @@ export interface OccupiedShard {
 
 export interface Report {
   readonly sources: readonly SourceReport[]
-  /** The replica streams whose logs the node has open, its own and adopted ones. */
+  /** The nodes' streams whose logs the node has open, and its own data path. */
   readonly streams: readonly string[]
   /** Among the shards that the node leads. */
   readonly occupied: readonly OccupiedShard[]

@@ -5,7 +5,7 @@ import type { TopicName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
 import { pause } from '../../replication/retry.ts'
-import { allOwners, type StreamOwner } from '../../replication/term/owners.ts'
+import type { StreamOwner } from '../../replication/term/owners.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import { allPartitions, SCHEDULES_SHARD, unfinishedRestore } from '../catalog/entry.ts'
 import type { OperationsContext } from '../operations-context.ts'
@@ -58,8 +58,7 @@ export async function ask(
 
 /** @throws if NATS does not respond. */
 export async function survey(context: OperationsContext, topic: TopicName): Promise<Survey> {
-  const { replicaStreams } = context
-  const owners = (await allOwners(replicaStreams)).filter((one) => !one.ownerRecord.isRetired)
+  const owners = (await context.nodeOwners()).filter((one) => !one.ownerRecord.isRetired)
   await awaitAnnouncements(context, owners)
   const { members, absent } = await askForReports(context, topic, owners)
   const isServed = ({ streamName }: StreamOwner): boolean =>
@@ -130,14 +129,14 @@ async function unserved(
   const served = new Set(members.flatMap(({ report }) => report.streams))
   const left = owners.filter(({ streamName }) => !served.has(streamName))
   if (left.length === 0) return []
-  // An adopter may have delivered and deleted one meanwhile.
+  // One may have been emptied and deleted meanwhile.
   const existing = new Set((await replicaStreams.list()).map(({ streamName }) => streamName))
   const sentences = left
     .filter(({ streamName }) => existing.has(streamName))
     .map(({ ownerRecord: { http, from = http } }) =>
       members.some(({ address }) => address === http)
-        ? `${http} has not opened the backlog of ${from} yet: wait for its adoption`
-        : `${http} is down, and may have messages: start it, or wait for its adoption`,
+        ? `${http} has not opened the backlog of ${from} yet`
+        : `${http} is down, and may have messages: start it, or wait until another node has restored them`,
     )
   return [...new Set(sentences)]
 }

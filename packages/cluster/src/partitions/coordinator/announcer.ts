@@ -3,7 +3,6 @@ import { systemMsOf } from '@tsq/broker'
 import { PROBATION } from '../../detection/times.ts'
 import { NO_INHERITED_STATE } from '../../replication/record/owner-record.ts'
 import { ClockDifferences } from '../peers/clock-differences.ts'
-import { FEATURES } from '../peers/peers.ts'
 import type { Status } from '../peers/status.ts'
 import type { CatalogFollower } from './catalog-follower.ts'
 import type { Components, CoordinatorContext } from './context.ts'
@@ -23,6 +22,10 @@ export class Announcer {
   readonly #ticker: Ticker
   readonly #clocks: ClockDifferences
   readonly #startMs: number
+  /** Every node keeps a folder for each replicated topic, so a node without any is new. */
+  readonly #hasNewDataPath: boolean
+  /** The last process that was found to have this node's id. */
+  #twin: string | undefined
   /** Orders the nodes by how long they have run. */
   #startedAt: number
 
@@ -43,6 +46,7 @@ export class Announcer {
     const { clock } = context.broker
     this.#clocks = new ClockDifferences(clock, context.streams.logger)
     this.#startMs = clock.now()
+    this.#hasNewDataPath = context.broker.replicated.closedCount === 0
     this.#startedAt = clock.wallMs()
   }
 
@@ -68,11 +72,12 @@ export class Announcer {
       earlierLogs,
       slowNodes: pace?.slowNodes,
       isFailing: shards.isFailing || undefined,
-      isNew: (own.hasNewDataPath && this.#upMs < PROBATION.firstMs) || undefined,
+      isNew: (this.#hasNewDataPath && this.#upMs < PROBATION.firstMs) || undefined,
       probations: trust.probations,
       startedAt: this.#startedAt,
       wallMs: Math.round(systemMsOf(this.#context.broker.clock)),
-      features: FEATURES,
+      features: this.#context.features,
+      nodeId: this.#context.broker.nodeId,
       direct: network && { key: network.key, address: tcp.endsWith(':0') ? undefined : tcp },
     }
   }
@@ -85,6 +90,7 @@ export class Announcer {
     if (status.id !== this.#id) {
       reachWatch.heard(status)
       trust.heard(status)
+      this.#checkNodeId(status)
     }
     // The other node's clock may be ahead, so its start time yields to the uptimes.
     if (upMs > this.#upMs + OLDER_MS) this.#startedAt = Math.max(this.#startedAt, startedAt + 1)
@@ -94,5 +100,15 @@ export class Announcer {
     direct?.statusChanged()
     remote.statusChanged(status)
     this.#routing.statusChanged()
+  }
+
+  /** Two such nodes share one reserve in NATS, and hide each other's reports of free space. */
+  #checkNodeId({ id, address, nodeId }: Status): void {
+    const { broker, streams } = this.#context
+    if (nodeId !== broker.nodeId || id === this.#twin) return
+    this.#twin = id
+    streams.logger.error(
+      `node id ${nodeId} is in use by ${address}; give each node its own --node-id`,
+    )
   }
 }

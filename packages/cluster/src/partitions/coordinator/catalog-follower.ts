@@ -11,6 +11,9 @@ import type { Routing } from './routing.ts'
 export class CatalogFollower {
   /** Whether any topic was ever partitioned, or was about to be. */
   hasHadPartitions = false
+  /** Whether NATS has answered the last read, and when it last answered one. */
+  isAnswered = true
+  answeredMs = 0
   readonly #context: CoordinatorContext
   readonly #components: Components
   readonly #routing: Routing
@@ -51,6 +54,7 @@ export class CatalogFollower {
         onFailure()
       },
     )
+    this.answeredMs = broker.clock.now()
     restored.load(catalog)
     streams.metrics.watchRestores = (loss) => {
       const before = catalog.entries
@@ -76,16 +80,18 @@ export class CatalogFollower {
     const start = { wallMs: clock.wallMs(), nowMs: clock.now() }
     try {
       await catalog.refresh()
-      topics.isFollowing = true
+      this.isAnswered = topics.isFollowing = true
+      this.answeredMs = clock.now()
       topics.followed = start
     } catch {
-      topics.isFollowing = false
+      this.isAnswered = topics.isFollowing = false
     }
   }
 
   /** @param isNew false for what the catalog had when this node started. */
   #entryChanged(entry: TopicEntry, isNew: boolean): void {
-    const { backlogs, conversions, departure, operations, peers, shards, topics } = this.#components
+    const { backlogs, conversions, departure, homes, operations, peers, shards, topics } =
+      this.#components
     departure.entryChanged(entry, isNew)
     operations.resizer.entryChanged(entry)
     const isNewLayout =
@@ -100,6 +106,7 @@ export class CatalogFollower {
       // A new node may lack a thousand topics, which `start` creates in slices.
       const isLeft = !isNew && entry.layout !== undefined && !this.#context.broker.find(entry.name)
       if (!isLeft) topics.entryChanged(entry)
+      homes.entryChanged(entry.name)
       // The copies of dead letters and records have no entry of their own.
       if (hasSwitched) for (const led of shards.led.values()) led.updateAll()
     } catch (error) {

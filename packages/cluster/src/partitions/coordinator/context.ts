@@ -1,7 +1,8 @@
 import type { Broker } from '@tsq/broker'
 
 import type { StreamContext } from '../../replication/term/stream-term.ts'
-import type { PrimaryStream } from '../../replication/primary/primary-stream.ts'
+import type { OwnStream } from '../../migrations/node-streams/own-stream.ts'
+import type { StreamOwner } from '../../replication/term/owners.ts'
 import type { RouteAnswer, RouteCall } from '../calls/route-calls.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { LocalTopics } from '../catalog/local-topics.ts'
@@ -22,6 +23,7 @@ import type { RemoteDelivery } from '../remote/remote-delivery.ts'
 import type { Shards } from '../shards/shards.ts'
 import type { ClusterTransport } from '../../replication/transport.ts'
 import type { Participant } from '../conversion/participant.ts'
+import type { Homes } from '../homes/homes.ts'
 
 export interface CoordinatorContext {
   readonly broker: Broker
@@ -32,16 +34,18 @@ export interface CoordinatorContext {
   readonly askNode: AskNode | undefined
   /** The context of the nodes' own replica streams. */
   readonly streams: StreamContext
-  readonly own: PrimaryStream
+  readonly own: OwnStream
+  readonly nodeOwners: () => Promise<StreamOwner[]>
   readonly dataPath: string
   /** `--replicate-standby` */
   readonly isStandby: boolean
-  readonly adoptAfterMs: number
+  /** What this node announces that it can do. */
+  readonly features: readonly string[]
   /** Undefined if the system does not report it. */
   readonly freeDiskBytes: () => number | undefined
-  /** Whether the own and the adopted streams have, in time, stored everything done so far. */
+  /** Whether the own and the restored streams have, in time, stored everything done so far. */
   readonly written: () => Promise<boolean>
-  /** The replica streams whose logs are open here. */
+  /** The nodes' streams whose logs are open here, and this node's data path. */
   readonly servedStreams: () => readonly string[]
   /** Runs an HTTP route for another node. Returns undefined while this one starts or stops. */
   readonly answerJobs: (request: object) => Promise<object> | undefined
@@ -56,6 +60,7 @@ export interface Components {
   readonly conversions: Participant
   readonly departure: Departure
   readonly direct: DirectLinks | undefined
+  readonly homes: Homes
   readonly idLocks: IdLocks
   readonly idRequests: IdRequests
   readonly operations: Operations

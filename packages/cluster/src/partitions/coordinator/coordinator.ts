@@ -31,6 +31,7 @@ import { isFlapping } from '../shards/placement.ts'
 import { Shards } from '../shards/shards.ts'
 import { StoredTombstones } from '../stored-tombstones.ts'
 import type { ClusterTransport } from '../../replication/transport.ts'
+import type { ParticipantContext } from '../conversion/context.ts'
 import { Participant } from '../conversion/participant.ts'
 import { Announcer } from './announcer.ts'
 import { CatalogFollower } from './catalog-follower.ts'
@@ -38,6 +39,7 @@ import type { Components, CoordinatorContext } from './context.ts'
 import { Routing } from './routing.ts'
 import { shutDown } from './shutdown.ts'
 import { Ticker } from './ticker.ts'
+import { Homes } from '../homes/homes.ts'
 
 /** A node's part in the cluster's catalog and partitioned topics. It wires the components, and the classes beside it run them. */
 export class Coordinator {
@@ -45,6 +47,7 @@ export class Coordinator {
   readonly catalog: Catalog
   readonly conversions: Participant
   readonly departure: Departure
+  readonly homes: Homes
   readonly idLocks: IdLocks
   readonly idRequests: IdRequests
   readonly operations: Operations
@@ -92,6 +95,7 @@ export class Coordinator {
     const topics = new LocalTopics(broker, catalog, restored, {
       routerOf: (entry) => this.routing.routerOf(entry),
       opened: (part) => this.conversions.opened(part),
+      awaitHome: (topic) => this.homes.awaitHome(topic),
       updateShards: (name) => this.shards.led.forEach((led) => led.update(name)),
       // The newest message counts, not the end of the log: an unclean shutdown skips sequence numbers.
       hasFollowed: (part) =>
@@ -123,6 +127,7 @@ export class Coordinator {
       requests,
       shards: this.shards,
       shardStreams: transport.shards,
+      nodeOwners: context.nodeOwners,
       random,
       signal,
     }
@@ -133,9 +138,8 @@ export class Coordinator {
     const remote = new RemoteDelivery({
       ...shared,
       logger: streams.logger,
-      adoptAfterMs: context.adoptAfterMs,
     })
-    this.conversions = new Participant({
+    const participating: ParticipantContext = {
       ...streams,
       ...shared,
       earlierLogs: remote.earlierLogs,
@@ -147,7 +151,14 @@ export class Coordinator {
         this.useShard(shard)
         this.#ticker.maintain()
       },
-    })
+    }
+    this.conversions = new Participant(participating)
+    this.homes = new Homes(
+      participating,
+      this.operations,
+      () => !this.hasQuorum && this.sinceAnsweredMs > streams.quorumTimeoutMs,
+    )
+    this.operations.ensureHome = (name) => this.homes.ensure(name)
     const tombstones = new StoredTombstones(streams.files, context.dataPath, streams.logger)
     this.departure = new Departure({ ...streams, ...shared }, tombstones)
     this.shards.standsDown = () => this.departure.isStandingDown
@@ -181,6 +192,7 @@ export class Coordinator {
       conversions: this.conversions,
       departure: this.departure,
       direct,
+      homes: this.homes,
       idLocks: this.idLocks,
       idRequests: this.idRequests,
       operations: this.operations,
@@ -267,11 +279,23 @@ export class Coordinator {
     return !this.#components.topics.isFollowing && this.peers.others.length === 0
   }
 
+  /** Whether NATS has lately acknowledged a write of this node, or answered its read of the catalog. */
+  get hasQuorum(): boolean {
+    const { term } = this.#context.own
+    if (term !== undefined) return !term.writer.isWaitingLong
+    return this.#follower.isAnswered || this.shards.led.values().some((one) => one.hasMandate)
+  }
+
+  /** The time since NATS last answered a read of the catalog. */
+  get sinceAnsweredMs(): number {
+    return this.#context.broker.clock.now() - this.#follower.answeredMs
+  }
+
   get reach(): Reach {
     const { shards } = ShardUse.of(this.catalog.entries)
     return {
       lacking: shards.filter((shard) => !this.#components.remote.reaches(shard)),
-      hasQuorum: this.#context.own.term?.writer.isWaitingLong === false,
+      hasQuorum: this.hasQuorum,
     }
   }
 

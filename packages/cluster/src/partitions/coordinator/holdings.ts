@@ -8,42 +8,53 @@ import type { Coordinator } from './coordinator.ts'
 
 interface NodeState {
   readonly coordinator: Coordinator | undefined
-  readonly own: KnownOwner
-  /** Whether it serves the topics of its own replica stream. */
+  /** This node's data path, and its stream if it has one. */
+  readonly own: readonly KnownOwner[]
+  /** Whether the replicated topics are open. */
   readonly isOpen: boolean
-  readonly adopted: ReplicationView['adopted']
-  /** The replica streams of the other nodes. Undefined until they have been listed. */
+  /** Their logs answer nothing until they have moved. */
+  readonly restored: ReplicationView['adopted']
+  /** The streams of the other nodes. Undefined until they have been listed. */
   readonly others: readonly KnownOwner[] | undefined
+}
+
+/** Stands for a node's own logs wherever streams are listed, because those logs may be in no stream. */
+export function dataPathOf(address: string): KnownOwner {
+  return { streamName: `@${address}`, address }
 }
 
 /** @param topic undefined for all topics. */
 export function holdingsOf(
   topic: string | undefined,
-  { coordinator, own, isOpen, adopted, others }: NodeState,
+  { coordinator, own, isOpen, restored, others }: NodeState,
 ): Holdings {
   if (coordinator === undefined)
-    return { shards: [], streams: [], neededShards: [], neededStreams: [own], isRestoring: false }
-  const { catalog, shards } = coordinator
+    return { shards: [], streams: [], neededShards: [], neededStreams: own, isRestoring: false }
+  const { catalog, peers, shards } = coordinator
   const { layout, outside } = catalog.get(topic ?? '') ?? {}
   // Whoever gets an incomplete answer will ask again.
   if (topic !== undefined) shards.prioritize(topic, 'request')
   const led = [...shards.led.values()].filter(
     (one) => (topic === undefined ? one.isServing : one.serves(topic)) && one.stall === undefined,
   )
-  const served = [...(isOpen ? [own] : []), ...adopted.filter(({ state }) => state !== 'reading')]
-  const streams = others?.concat(
-    own,
-    adopted.map(({ streamName, from }) => ({ streamName, address: from })),
-  )
+  const allStreams = (): KnownOwner[] | undefined =>
+    others?.concat(
+      own,
+      restored.map(({ streamName, from }) => ({ streamName, address: from })),
+      // A node of 0.9.0 has its logs in its stream.
+      peers.others.flatMap(({ address, nodeId }) =>
+        nodeId === undefined ? [] : dataPathOf(address),
+      ),
+    )
   // Dead letters and records are in the partition of their message, and have no entry of their own.
   const isInAnyShard = topic === undefined || isKeptTopic(topic)
   return {
     shards: led.map(({ shard, term }) => [shard, term]),
-    streams: served.map(({ streamName }) => streamName),
+    streams: isOpen ? own.map(({ streamName }) => streamName) : [],
     neededShards: isInAnyShard
       ? [...ShardUse.of(catalog.entries).topics.keys()]
       : allPartitions(layout).map(({ shard }) => shard),
-    neededStreams: layout === undefined ? streams : withMessages(streams, outside),
+    neededStreams: layout === undefined ? allStreams() : withMessages(allStreams, outside),
     isRestoring: layout?.isRestoring === true,
   }
 }
@@ -54,9 +65,9 @@ export function holdingsOf(
  * @param outside their names according to the catalog.
  */
 function withMessages(
-  streams: readonly KnownOwner[] | undefined,
+  all: () => readonly KnownOwner[] | undefined,
   outside: readonly string[] | undefined,
 ): KnownOwner[] | undefined {
-  if (streams === undefined) return outside === undefined ? [] : undefined
-  return streams.filter(({ streamName }) => outside?.includes(streamName) === true)
+  if (outside === undefined) return []
+  return all()?.filter(({ streamName }) => outside.includes(streamName))
 }

@@ -60,10 +60,11 @@ export class Ticker {
         return
       }
       try {
-        if (tick % IDLE_TICKS === 0) void this.#follower.refresh()
+        if (tick % IDLE_TICKS === 0 || !this.#follower.isAnswered) void this.#follower.refresh()
         trust.tick()
         idLocks.tick()
         conversions.tick()
+        this.#components.homes.tick()
         if (this.hasShards) pace?.tick()
         if (this.hasShards) this.maintain()
         if (this.hasShards) remote.tick()

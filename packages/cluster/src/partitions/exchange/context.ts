@@ -13,6 +13,4 @@ export interface RemoteContext {
   readonly requests: Requests
   readonly shards: Shards
   readonly signal: AbortSignal
-  /** `--adopt-after`: a node that is silent for this long counts as failed. With 0, the default time applies. */
-  readonly adoptAfterMs: number
 }

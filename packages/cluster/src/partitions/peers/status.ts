@@ -14,6 +14,8 @@ export interface Status {
   readonly id: string
   /** The node's HTTP address. */
   readonly address: string
+  /** Undefined for a node of 0.9.0. */
+  readonly nodeId?: number | undefined
   readonly upMs: number
   /** The time until the node's next announcement. */
   readonly intervalMs: number
@@ -39,9 +41,7 @@ export interface Status {
   readonly direct?: DirectEndpoint | undefined
   /** The shards that the node follows as a standby. Undefined without `--replicate-standby`. */
   readonly standbys?: readonly StandbyStatus[] | undefined
-  /**
-   * The node's own and adopted logs that have messages of partitioned topics. See `EarlierLogs`.
-   */
+  /** The node's logs outside the shards that deliver messages of partitioned topics. See `EarlierLogs`. */
   readonly earlierLogs?: readonly number[] | undefined
   /**
    * The ids of the nodes that answer this node's pings late. Undefined if this node does not take
@@ -111,6 +111,7 @@ const SHARD_STATUS = json.object<ShardStatus>({
 export const STATUS = json.object<Status>({
   id: ['id', json.string],
   address: ['address', json.string],
+  nodeId: ['nodeId', json.optional(json.number)],
   upMs: ['upMs', json.number],
   intervalMs: ['intervalMs', json.number],
   catalog: ['catalog', json.number],

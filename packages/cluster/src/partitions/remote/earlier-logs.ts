@@ -1,8 +1,8 @@
-// A node's own log or an adopted one can have messages of a partitioned topic: if a node was down
-// when it was partitioned, or they could not be moved then. Until a conversion moves those into a shard,
-// other nodes fetch them like a partition's.
+// A node's own log can have messages of a partitioned topic: if the node was down when the topic got
+// its partitions, or they could not be moved then. Until a conversion moves those into a shard, other
+// nodes fetch them like a partition's.
 
-import { AdoptedTopics, type Broker, type TopicPart } from '@tsq/broker'
+import { type Broker, RestoredTopics, type TopicPart } from '@tsq/broker'
 
 import type { Catalog } from '../catalog/catalog.ts'
 
@@ -10,13 +10,13 @@ import type { Catalog } from '../catalog/catalog.ts'
 export const OWN = 0
 
 /**
- * Numbers the data paths that this node serves outside the shards: its own, and one for each adopted
- * node. A number stands for the logs of all topics there, which keeps announcements small.
+ * Numbers the data paths that this node has outside the shards: its own, and one for each restored
+ * stream. A number stands for the logs of all topics there, which keeps announcements small.
  */
 export class EarlierLogs {
   readonly #broker: Broker
   readonly #catalog: Catalog
-  readonly #numbers = new WeakMap<AdoptedTopics, number>()
+  readonly #numbers = new WeakMap<RestoredTopics, number>()
   #lastNumber = OWN
 
   constructor(broker: Broker, catalog: Catalog) {
@@ -24,40 +24,36 @@ export class EarlierLogs {
     this.#catalog = catalog
   }
 
-  /** Those that have messages of a partitioned topic. Undefined if there are none. */
+  /** Those that deliver messages of a partitioned topic. Undefined if there are none. */
   get announced(): number[] | undefined {
-    const { entries } = this.#catalog
-    const logs = [OWN, ...this.#adopted.map((one) => this.#numberOf(one))].filter((log) =>
-      entries.some(({ name, layout }) => layout !== undefined && hasMessages(this.find(log, name))),
-    )
-    return logs.length > 0 ? logs : undefined
+    const isHere = this.#catalog.entries.some(({ name, layout }) => layout && this.has(name))
+    return isHere ? [OWN] : undefined
   }
 
   has(topic: string): boolean {
-    return [this.find(OWN, topic), ...this.#adopted.map((one) => one.find(topic))].some(hasMessages)
+    return hasMessages(this.find(OWN, topic))
   }
 
-  /** The logs of each data path, by its number. */
+  /** The logs of each data path that belong in shards, by its number. */
   get all(): Map<number, readonly TopicPart[]> {
-    const own = this.#broker.list().map((topic) => topic.own)
+    const { mounts, replicated } = this.#broker
+    const own = this.#broker
+      .list()
+      .filter(({ name, isReplicated }) => isReplicated && !replicated.isOfLocalTopic(name))
+    const restored = [...mounts].filter((mount) => mount instanceof RestoredTopics)
     return new Map([
-      [OWN, own.filter(({ isReplicated }) => isReplicated)],
-      ...this.#adopted.map((one) => [this.#numberOf(one), one.parts] as const),
+      [OWN, own.map((topic) => topic.own)],
+      ...restored.map((one) => [this.#numberOf(one), one.parts] as const),
     ])
   }
 
+  /** A log that delivers. Those of restored streams do not. */
   find(log: number, topic: string): TopicPart | undefined {
-    if (log === OWN) return this.#broker.find(topic)?.own
-    return this.#adopted.find((one) => this.#numbers.get(one) === log)?.find(topic)
+    return log === OWN ? this.#broker.find(topic)?.own : undefined
   }
 
-  get #adopted(): AdoptedTopics[] {
-    return [...this.#broker.mounts].filter((mount) => mount instanceof AdoptedTopics)
-  }
-
-  #numberOf(adopted: AdoptedTopics): number {
-    if (!this.#numbers.has(adopted)) this.#numbers.set(adopted, ++this.#lastNumber)
-    return this.#numbers.get(adopted)!
+  #numberOf(restored: RestoredTopics): number {
+    return this.#numbers.getOrInsertComputed(restored, () => ++this.#lastNumber)
   }
 }
 

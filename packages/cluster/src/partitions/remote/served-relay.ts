@@ -1,4 +1,4 @@
-import { ADOPT_AFTER_MS, POLL_MS } from '../../detection/times.ts'
+import { NODE_GONE_MS, POLL_MS } from '../../detection/times.ts'
 import { type Fetch, FETCH_MS, type WatchRecord } from '../exchange/records.ts'
 import { ServedWatch, type WatchContext } from './served-watch.ts'
 
@@ -64,7 +64,7 @@ export class ServedRelay {
 
   /** Call once a second. */
   update(): void {
-    const hasFailed = this.#countSilence() >= (this.#context.adoptAfterMs || ADOPT_AFTER_MS)
+    const hasFailed = this.#countSilence() >= NODE_GONE_MS
     for (const [id, watch] of this.watches) {
       // As if its consumers had disconnected. Their keys would otherwise wait for the message timeout.
       if (hasFailed) watch.detach()

@@ -148,6 +148,24 @@ export class ShardLeader implements Leadership {
     return this.#term.bytes
   }
 
+  /** Written here and not acknowledged yet. */
+  get waitingBytes(): number {
+    return this.#term.writer.waitingBytes
+  }
+
+  /** Whether NATS has acknowledged a record of this leader lately. */
+  get hasMandate(): boolean {
+    return this.#mandate.isHeld
+  }
+
+  /** Resolves once NATS has acknowledged one more record. @throws {StreamLost} */
+  testWrite(): Promise<void> {
+    const { state, writer } = this.#term
+    // The last owner record of a term must stay the last, and one waiting record is enough.
+    if (state === 'serving' && !writer.isWaitingLong) writer.writeOwnerRecord()
+    return writer.written()
+  }
+
   /** Whether the leader serves the logs that are open, and has more to open. */
   get isOpening(): boolean {
     return this.#logs.isOpening

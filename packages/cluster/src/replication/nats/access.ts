@@ -13,15 +13,15 @@ export interface NatsAccess {
   dial(address: NatsAddress, signal: AbortSignal): Promise<NatsConnection>
   /** A subject that nodes may use. */
   subjectOf(name: string): string
-  infoOf(streamName: string): Promise<StreamInfo>
+  infoOf(shard: string): Promise<StreamInfo>
   /** All streams of this cluster, in one list for each kind. */
   listStreams(): Promise<readonly StreamList[]>
   /** The monitored servers that do not say that they are current. */
   unreadyServers(): Promise<readonly string[]>
   /** Never rejects. Undefined if no monitored server has listed them. */
   members(): Promise<Members | undefined>
-  /** The server that led a stream of this node when that was last listed with a leader. */
-  lastLeaderOf(streamName: string): string | undefined
+  /** The server that led the stream of a shard of this node when that was last listed with a leader. */
+  lastLeaderOf(shard: string): string | undefined
   /** The servers that this node does not trust again yet. */
   probations(): Probations
 }

@@ -124,7 +124,6 @@ export class JetStreamReplicas implements ReplicaStreams {
     limit.measured(0, this.#maxBytes)
     this.#limits.set(streamName, limit)
     this.#comparedLimits.delete(streamName)
-    if (!this.#isOfShards) this.reserve?.hold(streamName)
   }
 
   replicasOf(streamName: string): Replicas | undefined {

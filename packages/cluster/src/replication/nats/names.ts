@@ -11,7 +11,7 @@ export class Names {
 
   /**
    * @param cluster `--cluster-name`; empty for the default cluster.
-   * @param kind of the replica streams. Every stream that starts with `TSQ_` counts as a node's, and can be adopted.
+   * @param kind of the replica streams. Every stream that starts with `TSQ_` counts as a node's.
    */
   constructor(cluster: string, kind: 'node' | 'shard' = 'node') {
     const suffix = cluster === '' ? '' : `-${cluster}`
@@ -41,6 +41,11 @@ export class Names {
 
   catalogSubject(catalog: CatalogName, key: string): string {
     return `${this.#base}.${catalog}.${key}`
+  }
+
+  /** Names the storage that a node reserves. */
+  padding(nodeId: number): string {
+    return `node${nodeId}${this.#suffix}`
   }
 
   busSubject(subject: string): string {

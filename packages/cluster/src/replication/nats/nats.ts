@@ -1,6 +1,13 @@
 import { addAbortListener, setMaxListeners } from 'node:events'
 
-import { HttpClient, type Logger, lookUpHost, maskSecrets, StartupError } from '@tsq/daemon'
+import {
+  HttpClient,
+  type Logger,
+  lookUpHost,
+  maskSecrets,
+  StartupError,
+  withTimeout,
+} from '@tsq/daemon'
 import { type Clock, PrefixedLogger } from '@tsq/broker'
 import { jetstreamManager, type StreamAPI } from '@nats-io/jetstream'
 import {
@@ -41,6 +48,8 @@ const SPARE_BYTES = 1024
 const API_PREFIX = '$JS.API.'
 
 const MONITOR_MS = 5_000
+/** A shutdown waits this long for its padding to be deleted. */
+const RELEASE_MS = 1_000
 const VERIFY_RETRY_MS = 1_000
 /** Listing streams takes 4 s while one of them has no leader. */
 const REQUEST_MS = 6_000
@@ -192,13 +201,13 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       servers: this.servers,
       dial: (address, signal) => this.dial(address, signal),
       subjectOf: (name) => this.#names.busSubject(name),
-      infoOf: async (streamName) => this.streams.info(this.#names.stream(streamName)),
+      infoOf: async (shard) => this.streams.info(this.#names.ofShards.stream(shard)),
       listStreams: () =>
         Promise.all(this.#names.streamSubjects.map((subject) => listStreams(this, subject))),
       unreadyServers: () => this.#checks.unreadyServers(),
       members: () => this.#checks.members(),
       probations: () => this.replicaStreams.trust.probations(REAL_TIME.now()),
-      lastLeaderOf: (streamName) => this.replicaStreams.lastLeaderOf(streamName),
+      lastLeaderOf: (shard) => this.transport.shards.lastLeaderOf(shard),
     }
   }
 
@@ -218,7 +227,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
 
   /** NATS's reason for rejecting the last record; empty if it was accepted. */
   get error(): string {
-    return this.replicaStreams.error
+    return this.transport.shards.error || this.replicaStreams.error
   }
 
   get maxRecordBytes(): number {
@@ -233,6 +242,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     const padding = new StreamPadding(this, this.maxRecordBytes, Boolean(this.#options.maxBytes))
     this.replicaStreams.reserve = new Reserve(padding, clock, this.#logger)
     this.transport.shards.reserve = this.replicaStreams.reserve
+    this.replicaStreams.reserve.hold(this.#names.padding(nodeId))
     const space = new SpaceWatch({
       node: String(nodeId),
       bus: this.transport.bus,
@@ -242,11 +252,16 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       makeRoom,
       monitored: () => this.#checks.monitored,
       refresh: (onRead) => this.#checks.refresh(onRead),
-      unavailableServers: () => this.replicaStreams.health.unavailableServers,
+      unavailableServers: () => this.health.unavailableServers,
     })
     this.replicaStreams.space = space
     this.transport.shards.space = space
     space.start()
+  }
+
+  async releaseReserve(): Promise<void> {
+    const removed = this.replicaStreams.reserve?.remove().catch(() => undefined)
+    if (removed !== undefined) await withTimeout(REAL_TIME, RELEASE_MS, removed, () => undefined)
   }
 
   async request(

@@ -1,5 +1,5 @@
 // A full JetStream refuses every write, also the checkpoints that must precede a purge, and clients cannot read a
-// server's limit. So each replica stream has a companion stream of padding. When NATS is full, the node deletes the
+// server's limit. So each node keeps a stream of padding. When NATS is full, the node deletes the
 // padding, and refuses publishes until it has stored it again.
 
 import type { Clock, Logger } from '@tsq/broker'
@@ -32,7 +32,7 @@ export class Reserve {
   readonly #padding: Padding
   readonly #clock: Pick<Clock, 'after'>
   readonly #logger: Logger
-  /** This node's replica stream, and the one whose padding is stored. */
+  /** The name of this node's padding, and that of the padding which is stored. */
   #own: string | undefined
   #stored: string | undefined
   readonly #toRemove = new Set<string>()
@@ -47,13 +47,13 @@ export class Reserve {
     this.#logger = logger
   }
 
-  /** Stores padding for this node's replica stream, in the background. */
+  /** Stores this node's padding, in the background. */
   hold(streamName: string): void {
     this.#own = streamName
     this.#workAfter(0)
   }
 
-  /** NATS refused a write to this stream, which may be an adopted one. */
+  /** NATS refused a write to this stream. A node of 0.9.0 may have left padding under that name. */
   release(streamName: string, { message }: StorageFull): void {
     if (this.refusal === undefined) {
       this.refusal = `NATS storage is full (${message})`
@@ -71,6 +71,12 @@ export class Reserve {
   discard(streamName: string): void {
     this.#toRemove.add(streamName)
     this.#workAfter(0)
+  }
+
+  /** Stops, and removes this node's padding. A node that never returns would leave it for ever. */
+  async remove(): Promise<void> {
+    this.stop()
+    if (this.#own !== undefined) await this.#padding.remove(this.#own)
   }
 
   stop(): void {

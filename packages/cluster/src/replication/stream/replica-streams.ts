@@ -125,7 +125,7 @@ export interface ReplicaStreams {
   readonly error?: string
   /** As of the last `list`; undefined if that did not show the stream. */
   replicasOf?(streamName: string): Replicas | undefined
-  /** Sets storage aside for the records that precede a purge of this node's own stream, or of a shard's. */
+  /** Keeps room below the stream's size limit for the records that precede a purge. */
   reserveStorage?(streamName: string): void
   list(): Promise<StreamView[]>
   /** One stream, without waiting for the elections of others. @throws {StreamGone}, or while it has no leader. */

@@ -24,7 +24,7 @@ const header = Buffer.allocUnsafeSlow(BATCH_HEADER_BYTES)
 export class ReplicatedTopic implements TopicReplica, Acknowledged {
   ackedSequence = Infinity
   readonly endAtStart: number
-  #writer: StreamWriter
+  readonly #writer: StreamWriter
   readonly #epoch: number
   readonly #events: ReplicaEvents
   /** The sequence number after the last message passed to the writer. */
@@ -37,15 +37,6 @@ export class ReplicatedTopic implements TopicReplica, Acknowledged {
     this.#writer = writer
     this.#epoch = epoch
     this.#events = events
-    writer.join(this)
-  }
-
-  /**
-   * Switches to a replacement stream. The publishes that waited for the old stream have already
-   * failed.
-   */
-  moveTo(writer: StreamWriter): void {
-    this.#writer = writer
     writer.join(this)
   }
 

@@ -51,7 +51,6 @@ export interface Term {
 export interface WriterTopic {
   /** Fails the unacknowledged messages and returns their count. */
   fail(reason: string): number
-  moveTo(writer: StreamWriter): void
 }
 
 export interface WriterEvents {

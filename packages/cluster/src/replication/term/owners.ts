@@ -77,12 +77,3 @@ async function ledStreams(replicaStreams: ReplicaStreams): Promise<string[]> {
     `stream TSQ_${silent.streamName} has no leader: two of the three NATS servers that have it must be up`,
   )
 }
-
-/** Whether a stream was deleted because its backlog had been delivered. */
-export async function isSettled(
-  replicaStreams: ReplicaStreams,
-  streamName: string,
-): Promise<boolean> {
-  const owners = await allOwners(replicaStreams)
-  return owners.some(({ ownerRecord }) => ownerRecord.settled.includes(streamName))
-}

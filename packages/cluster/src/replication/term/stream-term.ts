@@ -107,7 +107,7 @@ export type TermOutcome = 'stopped' | 'retired' | 'abandoned' | 'lost'
 
 /**
  * One term as the owner of a stream, from the claim to the last record. The term owns the writer,
- * the initial sync and compaction. The roles (`PrimaryStream`, `AdoptedStream` and `ShardLeader`)
+ * the initial sync and compaction. The roles (`ShardLeader`, `OwnStream` and `RestoredStream`)
  * decide when to claim, where the topics go and what follows the end.
  */
 export class StreamTerm {
@@ -477,13 +477,6 @@ export class StreamTerm {
     if (message === this.#lastLogged.message && now - this.#lastLogged.ms < REPORT_EVERY_MS) return
     this.#lastLogged = { message, ms: now }
     this.#logger.warn(`will try again - ${message}`, { about: 'cluster' })
-  }
-
-  /** Takes over the topics of the stream that this stream replaces. */
-  inherit({ writer, state, name }: StreamTerm): void {
-    assert(state === 'ended', `stream ${name} gives up its topics while its term is ${state}`)
-    for (const topic of writer.topics) topic.moveTo(this.writer)
-    writer.topics.clear()
   }
 
   /**

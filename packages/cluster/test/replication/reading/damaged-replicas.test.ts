@@ -69,7 +69,7 @@ test('an adopted stream with lost records is neither purged, deleted nor adopted
   const [restarted, third] = [second.afterKill(), new TestNode(3, replicaStreams)]
   await pass([restarted, third], 2 * ADOPTED_MS)
   for (const { replication } of [restarted, third]) {
-    assert.equal(replication.totals.adoptions, 0)
+    assert.equal(replication.adopted.length, 0)
     const silent = replication.silent.map(({ from, why }) => [from, why])
     assert.deepEqual(silent, [['b1:4151', 'damaged']])
   }
@@ -90,7 +90,7 @@ test('a node that finds lost records in its own stream starts a new one, and kee
   assert.equal(back.replication.totals.lostRecords, 1)
   assert.notEqual(back.replication.streamName, streamName)
   assert.equal(replicaStreams.byName.get(streamName)?.first, 1)
-  assert.equal(second.replication.totals.adoptions, 0)
+  assert.equal(second.replication.adopted.length, 0)
 
   back.link.isCut = true
   await pass([second], ADOPTED_MS)

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto'
 
-import { type Topic, TopicFull } from '@tsq/broker'
+import { isKeptTopic, type Topic, TopicFull } from '@tsq/broker'
 import { type Change, ChangeRefused, hasApplied, ResizeFailed, TopicProtected } from '@tsq/cluster'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName, parseTopicName, type TopicName } from '@tsq/protocol'
@@ -55,7 +55,9 @@ export function changeTopic(
   const isPosition = change.kind === 'empty' || change.kind === 'seek'
   const isRaising = change.kind === 'set' && change.values['durability'] === 'replicated'
   // Like partitions, that level is for all nodes unless the request says otherwise.
-  const isShared = isRaising
+  // The same holds for a topic that is about to get its home.
+  const isHomed = isRaising || (existing?.needsHome === true && !isKeptTopic(topic) && !isPosition)
+  const isShared = isHomed
     ? wantsCluster !== false
     : wantsCluster === true && !isPosition && replication!.isReplicated(topic)
   if (!(isPartitioned || isShared) || isEphemeralName(change.channel ?? ''))

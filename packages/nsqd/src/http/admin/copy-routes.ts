@@ -32,7 +32,7 @@ export function copyRoutes(nsqd: AdminHost): Route[] {
     ...settings.copy(),
     unlisted: isUnlisted,
     replicated: isReplicated,
-    ...(isReplicated && wantsReplica(settings, own.level) && { needs_replica: true }),
+    ...(isReplicated && wantsReplica(own.name, settings, own.level) && { needs_replica: true }),
     damaged: settings.isDamaged,
     asks_peers: nsqd.lookupds?.asksForSettings === true,
     ...(sharedPauses && { pauses: sharedPauses }),

@@ -141,6 +141,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
         isDryRun,
       )
     await (isDryRun ? apply() : changeLogs(host, [topic], apply))
+    if (!isDryRun) await host.replication?.coordinator?.homes.ensure(topic)
     warnings.push(...secondChannelWarning(declaration.topic, channel, queues))
     if (schedules !== undefined && !isDryRun)
       await declaration.applySchedules(schedules, fields.schedules!)

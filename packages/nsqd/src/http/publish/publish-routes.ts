@@ -7,6 +7,7 @@ import {
   PublishFailure,
   type Steps,
   storedSequenceOf,
+  Switchover,
   TakenIds,
   TopicFull,
 } from '@tsq/broker'
@@ -193,7 +194,9 @@ export function orRefuse<T>(nsqd: HttpHost, topic: TopicName, publish: () => T):
   try {
     return publish()
   } catch (error) {
-    throw error instanceof PublishFailure ? refusal(nsqd, topic, error) : error
+    // `awaitSwitchover` waits, and then runs the request again.
+    const isRefusal = error instanceof PublishFailure && !(error instanceof Switchover)
+    throw isRefusal ? refusal(nsqd, topic, error) : error
   }
 }
 
@@ -219,7 +222,7 @@ function refusal(
   // Add the disk's error, because `EXITING` alone would look like a shutdown.
   const detail = failure.reason === 'disk' ? failure.message : undefined
   if (!isNotReplicated) return new HttpError(503, 'EXITING', {}, detail)
-  return new HttpError(503, 'NOT_REPLICATED', {}, replication.error || undefined)
+  return new HttpError(503, 'NOT_REPLICATED', {}, replication.error || failure.message)
 }
 
 /** Publishes the messages in the body, and returns the response. */

@@ -13,11 +13,6 @@ export function replicationMetrics(metrics: Metrics, view: ReplicationView): voi
     read: () =>
       view.silent.filter(({ why }) => !['quiet', 'stopped', 'damaged'].includes(why)).length,
   })
-  metrics.counter({
-    name: 'nsqd_replication_adoptions_total',
-    help: 'failed nodes whose backlog this node has adopted',
-    read: () => view.totals.adoptions,
-  })
   metrics.gauge({
     name: 'nsqd_replication_adopted_depth',
     help: 'adopted messages that this node still has to deliver',

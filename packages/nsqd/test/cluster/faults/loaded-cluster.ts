@@ -10,9 +10,9 @@ import type { Connection } from '../simulation/connection.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
 import { HELD, LIVE, Load } from './load.ts'
 
-const { adoptStoppedAfterMs, msgTimeoutMs } = withDefaults(nsqdOptions, {}, nsqdRules)
+const { msgTimeoutMs } = withDefaults(nsqdOptions, {}, nsqdRules)
 /** Undoes the simulation's shorter times. */
-export const DEFAULT_FLAGS = { adoptStoppedAfterMs, msgTimeoutMs }
+export const DEFAULT_FLAGS = { msgTimeoutMs }
 /** Far above the documented times, so that a failure says by how much one was missed. */
 const GIVE_UP_MS = 400_000
 

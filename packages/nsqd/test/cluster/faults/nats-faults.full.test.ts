@@ -34,7 +34,7 @@ async function untilAllResume(cluster: LoadedCluster, startMs: number): Promise<
 
 function assertNoTakeover(cluster: LoadedCluster, streamNames: readonly string[]): void {
   assert.deepEqual(streamNamesOf(cluster), streamNames)
-  for (const { replication } of cluster.nodes) assert.equal(replication.totals.adoptions, 0)
+  for (const { replication } of cluster.nodes) assert.equal(replication.adopted.length, 0)
 }
 
 test('leader-loss: publishes wait for the election, and none fails or is stored twice', async () => {

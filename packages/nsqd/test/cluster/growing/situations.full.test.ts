@@ -235,7 +235,7 @@ test('a large backlog is not adopted while it is opened, but soon after its node
   const world = await World.start()
   const { a, cluster } = world
   const adoptions = () =>
-    cluster.listening.reduce((sum, { replication }) => sum + replication.totals.adoptions, 0)
+    cluster.listening.reduce((sum, { replication }) => sum + replication.adopted.length, 0)
   await world.add(a, 1)
   await world.join()
   await cluster.timeline.wait(a.stop())

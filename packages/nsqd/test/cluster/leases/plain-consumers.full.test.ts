@@ -10,7 +10,7 @@ import { FLAGS, moveTo, TIMEOUT_MS } from './support.ts'
 /** Message 1 is in flight, and message 2 of its key waits. */
 async function withRunningHandler(where: 'leader' | 'relay') {
   // A leader releases the messages of a relay that has been silent for this long.
-  const staged = await stage({}, { ...FLAGS, adoptAfterMs: 300_000 })
+  const staged = await stage({}, { ...FLAGS })
   const consumer = consumerOn(staged[where])
   await staged.publish([0, 0])
   await staged.pass(500)

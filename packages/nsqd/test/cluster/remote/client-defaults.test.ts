@@ -42,7 +42,7 @@ for (const [userAgent, codes] of [
 }
 
 test('with adoption switched off, a consumer on another node keeps its message', async () => {
-  const { relay, publish, pass } = await stage({}, { adoptAfterMs: 0 })
+  const { relay, publish, pass } = await stage({}, {})
   await publish([0])
   const consumer = consumerOn(relay)
   await pass(3_000)

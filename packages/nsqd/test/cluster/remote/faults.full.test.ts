@@ -9,10 +9,7 @@ import { CHANNEL } from '../support.ts'
 import { consumerOn, stage } from './support.ts'
 
 test('a key stays in flight while its relay is cut off, until the response arrives', async () => {
-  const { leader, relay, publish, pass, isolate } = await stage(
-    {},
-    { msgTimeoutMs: 60_000, adoptAfterMs: 60_000 },
-  )
+  const { leader, relay, publish, pass, isolate } = await stage({}, { msgTimeoutMs: 60_000 })
   await publish([0, 0])
   const remote = consumerOn(relay)
   await pass(200)
@@ -227,7 +224,7 @@ for (const role of ['relay', 'leader'] as const) {
 }
 
 test('delivery resumes after an outage in which the batches were given up', async () => {
-  const { relay, publish, pass, isolate } = await stage({}, { adoptAfterMs: 300_000 })
+  const { relay, publish, pass, isolate } = await stage({}, {})
   const remote = consumerOn(relay, { finishes: true })
   await pass(200)
   isolate(relay, 70_000)

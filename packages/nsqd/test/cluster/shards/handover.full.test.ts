@@ -105,7 +105,7 @@ test('a shutdown redelivers after the grace period, also during a drain, and log
 
 for (const whose of ['its own', 'an adopted']) {
   test(`a shutdown waits for the handlers of ${whose} replica stream`, async () => {
-    const cluster = await clusterWith({ order_by: 'off' }, { ...FLAGS, adoptStoppedAfterMs: 0 })
+    const cluster = await clusterWith({ order_by: 'off' }, { ...FLAGS })
     const { timeline } = cluster
     const [first] = cluster.listening
     assert.ok(await publishTo(cluster, first!, { id: 1, key: 0 }))

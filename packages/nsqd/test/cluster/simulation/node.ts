@@ -2,7 +2,9 @@ import { Broker, type MemoryFiles, SCHEDULES_FOLDER, waitOutGrace } from '@tsq/b
 import { Replication } from '@tsq/cluster/node'
 import {
   emptyDisk,
+  giveNodeStream,
   Link,
+  RELEASED_FEATURES,
   type SimulatedNats,
   SimulatedNetwork,
   Volume,
@@ -41,7 +43,6 @@ const OPTIONS = {
   replicateTo: 'nats://simulated',
   maxBytesPerFile: 8_192,
   msgTimeoutMs: MSG_TIMEOUT_MS,
-  adoptStoppedAfterMs: 30_000,
 }
 /** Small, so that streams are purged and messages copied forward within a scenario. */
 const LIMITS = {
@@ -61,6 +62,11 @@ export type Flags = Partial<NsqdOptions> & {
   readonly address?: string
   /** Whether its owner records leave its release open, as those of other releases do. */
   readonly omitsPeerProtocol?: boolean
+  /**
+   * Whether it plays a node of 0.9.0: it has a stream of its own, and moves no log by itself. Unlike
+   * such a node, it adopts no other node's stream.
+   */
+  readonly isReleased?: boolean
   /** How far its clock may be off, either way; 200 by default. */
   readonly maxSkewMs?: number
 }
@@ -148,7 +154,9 @@ export class SimulatedNode {
     files.clock = clock
     const disk = new VolumeFiles(files, volume)
     this.disk = disk
+    if (flags.isReleased === true) giveNodeStream(nats.nodes, files, nodeId)
     this.replication = new Replication(options, {
+      ...(flags.isReleased === true && { features: RELEASED_FEATURES }),
       node: { nodeId, dataPath: options.dataPath, identity: () => identity },
       files: disk,
       logger,

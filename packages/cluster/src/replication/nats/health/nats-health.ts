@@ -41,9 +41,16 @@ export class NatsHealth {
     this.#cancel?.()
   }
 
+  /** The servers that are down or far behind in any stream. */
+  get unavailableServers(): ReadonlySet<string> {
+    const { nodes, shards } = this.#context
+    const all = [nodes, shards, this.#catalogs]
+    return new Set(all.flatMap(({ unavailableServers }) => [...unavailableServers]))
+  }
+
   async #poll(clock: Pick<Clock, 'after'>): Promise<void> {
     const { servers, nodes, shards } = this.#context
-    for (const name of nodes.unavailableServers) servers.forget(name)
+    for (const name of this.unavailableServers) servers.forget(name)
     await Promise.all([servers.poll(), this.#listCatalogs()])
     if (this.#isStopped) return
     servers.logChanges(nodes.streamCount + shards.streamCount)

@@ -1,19 +1,14 @@
-import type { StreamContext } from '../term/stream-term.ts'
+import type { StreamContext } from '../../replication/term/stream-term.ts'
 import type { StreamDamage } from './startup-plan.ts'
 
 /** Logs and counts each problem once. Opening a stream is retried every second, and each attempt finds the same ones. */
 export class Reports {
   readonly #context: Pick<StreamContext, 'logger' | 'metrics'>
-  /** What has been logged or counted since a stream was last opened. */
+  /** What has been logged or counted. */
   readonly #reported = new Set<string>()
 
   constructor(context: Pick<StreamContext, 'logger' | 'metrics'>) {
     this.#context = context
-  }
-
-  /** Call when a stream has been opened. */
-  clear(): void {
-    this.#reported.clear()
   }
 
   logOnce(level: 'warn' | 'error', ...line: Parameters<StreamContext['logger']['error']>): void {
@@ -21,7 +16,7 @@ export class Reports {
   }
 
   damage(streamName: string, what: StreamDamage): void {
-    const text = `replica stream ${streamName} ${what}; starting a new stream from the local log`
+    const text = `replica stream ${streamName} ${what}; keeping all local messages`
     this.logOnce('error', text, { about: 'loss' })
   }
 

@@ -1,3 +1,5 @@
+import { randomBytes } from 'node:crypto'
+
 import type { Broker } from '@tsq/broker'
 
 import {
@@ -7,7 +9,7 @@ import {
   mergeInheritedStates,
   NO_INHERITED_STATE,
   type OwnerRecord,
-} from '../record/owner-record.ts'
+} from '../../replication/record/owner-record.ts'
 import type { Epochs } from './epochs.ts'
 
 /** Opening logs blocks the heartbeats. From this size, the others are asked to wait for it. */
@@ -26,10 +28,8 @@ export interface Node {
 
 /** What this node says of itself in owner records. It outlasts the streams that the node writes. */
 export class OwnRecords {
-  /** The id of the data path. Each new stream gets another. */
-  key = ''
-  /** The key under which this data path wrote a stream that it could not resume. */
-  formerKey: string | undefined
+  /** The id of the data path, as `.home` has it. Without that file, it identifies only this process. */
+  key = randomBytes(8).toString('hex')
   /** For `OwnerRecord.catalog`. */
   catalogRevision: number | undefined
   /** Undefined until the first claim is prepared. */

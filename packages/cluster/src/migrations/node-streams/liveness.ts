@@ -1,14 +1,12 @@
-// Keeps a copy of a data path, or a second node with the same id, from starting while the original
-// node is running.
+// Keeps a copy of a data path from starting while the original node is running.
 
 import type { Clock } from '@tsq/broker'
-import { StartupError } from '@tsq/daemon'
 
-import type { ReplicaStreams } from '../stream/replica-streams.ts'
-import { FailureDetector } from '../term/failure-detector.ts'
-import { lastOwnerOf } from '../term/owners.ts'
-import type { OwnerRecord } from '../record/owner-record.ts'
-import { pause } from '../retry.ts'
+import type { ReplicaStreams } from '../../replication/stream/replica-streams.ts'
+import { FailureDetector } from '../../replication/term/failure-detector.ts'
+import { lastOwnerOf } from '../../replication/term/owners.ts'
+import type { OwnerRecord } from '../../replication/record/owner-record.ts'
+import { pause } from '../../replication/retry.ts'
 
 /**
  * An owner counts as stopped after this many polls without a record. A running owner writes at
@@ -60,31 +58,5 @@ export async function isOwnerRunning(
       )
     }
     await pause(clock, POLL_MS, signal)
-  }
-}
-
-/**
- * @throws {StartupError} if a running node has this id. The two nodes' message ids would not be
- * unique.
- */
-export async function checkNodeId(
-  context: Context,
-  nodeId: number,
-  signal: AbortSignal,
-): Promise<void> {
-  const checked = new Set<string>()
-  for (const { streamName, hasLeader } of await context.replicaStreams.list()) {
-    // A stream without a NATS leader can be skipped. No stream can be created until all streams
-    // have a leader, and each attempt repeats this check.
-    const found = hasLeader ? await lastOwnerOf(context.replicaStreams, streamName) : 'none'
-    // One damaged record must not keep every node from starting.
-    if (found === 'none' || found === 'damaged') continue
-    const owner = found.ownerRecord
-    if (owner.nodeId !== nodeId || checked.has(owner.key)) continue
-    checked.add(owner.key)
-    if (!(await isOwnerRunning(context, streamName, owner, signal))) continue
-    throw new StartupError(
-      `node id ${nodeId} is in use by ${owner.node}; give each node its own --node-id`,
-    )
   }
 }

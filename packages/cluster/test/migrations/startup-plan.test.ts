@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { planStartup } from '../../../src/replication/primary/startup-plan.ts'
-import type { StreamView } from '../../../src/replication/stream/replica-streams.ts'
-import type { SavedState } from '../../../src/replication/stream/state-file.ts'
-import type { LastOwner } from '../../../src/replication/term/owners.ts'
+import { planStartup } from '../../src/migrations/node-streams/startup-plan.ts'
+import type { StreamView } from '../../src/replication/stream/replica-streams.ts'
+import type { SavedState } from '../../src/replication/stream/state-file.ts'
+import type { LastOwner } from '../../src/replication/term/owners.ts'
 
 const saved = { streamName: '1_a', key: 'ours', record: 10 } as SavedState
 const endingAt = (last: number) => ({ last }) as StreamView
@@ -22,8 +22,7 @@ const DELETED = { view: undefined, owner: 'none' } as const
 for (const [situation, facts, action, reason] of [
   ['the stream is ahead of the disk', {}, 'resume'],
   ['the stream ends at the saved record', { view: endingAt(10) }, 'resume'],
-  ['the stream ends before it', { view: endingAt(9) }, 'replace', 'has lost records'],
-  ['there is no saved state', { ...DELETED, saved: undefined }, 'create'],
+  ['the stream ends before it', { view: endingAt(9) }, 'keep', 'has lost records'],
   ['the original is running', { isOwnerRunning: true }, 'refuse'],
   ['the original runs on a shorter stream', { isOwnerRunning: true, view: endingAt(9) }, 'refuse'],
   ['the stream was adopted', { owner: ownedBy('theirs') }, 'leave', 'was taken over by b:4150'],
@@ -33,9 +32,9 @@ for (const [situation, facts, action, reason] of [
     'leave',
     'was delivered by another node',
   ],
-  ['the stream was deleted', DELETED, 'replace', 'is gone'],
-  ['the stream has no owner record', { owner: 'none' }, 'replace', 'is gone'],
-  ['the owner record is damaged', { owner: 'damaged' }, 'replace', 'has a damaged owner record'],
+  ['the stream was deleted', DELETED, 'keep', 'is gone'],
+  ['the stream has no owner record', { owner: 'none' }, 'keep', 'is gone'],
+  ['the owner record is damaged', { owner: 'damaged' }, 'keep', 'has a damaged owner record'],
 ] as const) {
   test(`${situation}: ${action}`, () => {
     const plan = planStartup({ ...AFTER_CRASH, ...facts })

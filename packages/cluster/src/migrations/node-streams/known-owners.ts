@@ -1,12 +1,10 @@
-import type { KnownOwner } from '../stats.ts'
-import type { ReplicaStreams, StreamView } from '../stream/replica-streams.ts'
-import type { OwnerRecord } from '../record/owner-record.ts'
-import { lastOwnerOf } from '../term/owners.ts'
+import type { KnownOwner } from '../../replication/stats.ts'
+import type { ReplicaStreams, StreamView } from '../../replication/stream/replica-streams.ts'
+import type { OwnerRecord } from '../../replication/record/owner-record.ts'
+import { lastOwnerOf } from '../../replication/term/owners.ts'
 
 /** Which nodes may have messages, whether they run or not. Commands use this to report those that they did not reach. */
 export class KnownOwners {
-  /** Called for a stream that may have messages, when a listing lacks it. */
-  onMissing: (streamName: string, owner: OwnerRecord) => void = () => undefined
   readonly #replicaStreams: ReplicaStreams
   /** By stream, the least recently read first. Undefined for a stream with nothing to deliver. */
   readonly #owners = new Map<string, OwnerRecord | undefined>()
@@ -39,11 +37,7 @@ export class KnownOwners {
   async update(views: readonly StreamView[]): Promise<void> {
     const names = new Set(views.map(({ streamName }) => streamName))
     this.#listed = names
-    for (const [name, owner] of this.#owners) {
-      if (names.has(name)) continue
-      this.#owners.delete(name)
-      if (owner !== undefined) this.onMissing(name, owner)
-    }
+    for (const name of this.#owners.keys()) if (!names.has(name)) this.#owners.delete(name)
     if (this.#isReading) return
     this.#isReading = true
     const [oldest] = this.#owners.keys()
@@ -61,7 +55,7 @@ export class KnownOwners {
     // The stream keeps its last known owner, or else stays among the possible ones.
     if (owner === 'none' || owner === 'damaged') return
     const record = owner.ownerRecord
-    // A node that has drained lets others adopt its stream without a wait.
+    // A node that has drained lets others claim its stream without a wait.
     const isDone = record.isRetired === true || record.waitMs === 0
     this.#owners.delete(streamName)
     this.#owners.set(streamName, isDone ? undefined : record)

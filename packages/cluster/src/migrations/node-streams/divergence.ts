@@ -1,11 +1,11 @@
 import type { ClosedTopic } from '@tsq/broker'
 
-import type { SavedState } from '../stream/state-file.ts'
-import type { TopicIndex } from '../stream/stream-index.ts'
-import type { Contents, TopicContents } from '../reading/contents.ts'
-import type { FetchedRecord } from '../reading/record-fetcher.ts'
-import { channelEpochIn } from '../record/entries.ts'
-import { ENTRY } from '../record/record.ts'
+import type { SavedState } from '../../replication/stream/state-file.ts'
+import type { TopicIndex } from '../../replication/stream/stream-index.ts'
+import type { Contents, TopicContents } from '../../replication/reading/contents.ts'
+import type { FetchedRecord } from '../../replication/reading/record-fetcher.ts'
+import { channelEpochIn } from '../../replication/record/entries.ts'
+import { ENTRY } from '../../replication/record/record.ts'
 
 /** The first run after a crash skips at least twice as many sequence numbers. */
 const SKIPPED_AFTER_CRASH = 2 ** 21

@@ -1,7 +1,8 @@
 import type { Broker } from '@tsq/broker'
 
-import type { StreamIndex } from '../stream/stream-index.ts'
-import type { StreamContext, StreamTerm } from '../term/stream-term.ts'
+import type { StreamIndex } from '../../replication/stream/stream-index.ts'
+import type { StreamContext, StreamTerm } from '../../replication/term/stream-term.ts'
+import type { DeletedStreams } from './deleted-streams.ts'
 import type { Node, OwnRecords } from './own-records.ts'
 import type { Reports } from './reports.ts'
 
@@ -12,12 +13,10 @@ export interface ReadyStream {
   readonly streamIndex: StreamIndex
   /** The disk has everything up to this record. */
   readonly record: number
-  /** Whether the stream is `resumed` or `new`. On a `renewed` one the topics also get new epochs. */
-  readonly origin: 'resumed' | 'new' | 'renewed'
 }
 
-/** What `PrimaryStream` gives to the code that resumes, creates and repairs its stream. */
-export interface PrimaryContext {
+/** What `OwnStream` gives to the code that resumes its stream, or leaves it. */
+export interface OwnContext {
   readonly streams: StreamContext
   readonly broker: Broker
   readonly node: Node
@@ -28,16 +27,17 @@ export interface PrimaryContext {
   readonly signal: AbortSignal
   readonly records: OwnRecords
   readonly reports: Reports
-  /** Undefined until the first stream is open. */
-  term(): StreamTerm | undefined
+  readonly deleted: DeletedStreams
   /** Whether every publish of the last run to the selected topics went through this stream. */
   isContinuous(streamName: string): boolean
-  /** Resolves once the current stream has the owner record. @throws {StreamLost} */
+  /** Resolves once the stream has the owner record. @throws {StreamLost} */
   writeOwnerRecord(): Promise<void>
-  /** Opens the topics on the stream, or moves them to it if they are open. */
+  /** Opens the topics on the stream. */
   serve(stream: ReadyStream): Promise<void>
-  /** Makes the replicated topics refuse clients until the next {@link serve}. */
-  refuse(reason: string): void
-  /** Repeats an attempt until it succeeds or nsqd stops. Logs a failure that no repetition can mend. */
-  retryLogged(attempt: () => Promise<void>): Promise<void>
+  /**
+   * Opens the topics without a stream, for good.
+   *
+   * @param renews whether they get new epochs, because their old logs are continued elsewhere.
+   */
+  openStreamless(renews: boolean): void
 }

@@ -1,6 +1,6 @@
-import { topicFilter } from '../options.ts'
-import type { SavedState } from '../stream/state-file.ts'
-import type { LastOwner } from '../term/owners.ts'
+import { topicFilter } from '../../replication/options.ts'
+import type { SavedState } from '../../replication/stream/state-file.ts'
+import type { LastOwner } from '../../replication/term/owners.ts'
 
 /**
  * By topic, up to which sequence number a data path's messages were published by a run that applied the cluster's catalog.
@@ -8,14 +8,13 @@ import type { LastOwner } from '../term/owners.ts'
  * @param isContinuous as for `discardCovered`.
  */
 export function followedEnds(
-  saved: SavedState | undefined,
+  saved: SavedState,
   owner: LastOwner | undefined,
   isContinuous: boolean,
 ): (topic: string) => number {
   const record = owner?.ownerRecord
   // Early releases replicate without a catalog.
-  if (saved === undefined || (record?.key === saved.key && record.catalog === undefined))
-    return () => 0
+  if (record?.key === saved.key && record.catalog === undefined) return () => 0
   const ends = new Map(Array.from(saved.coverage.topics.values(), ({ name, end }) => [name, end]))
   // A topic that the patterns did not select was local, unless the stream has covered it.
   const wasSelected = topicFilter(saved.patterns ?? '*')

@@ -1,5 +1,6 @@
 import type { TopicName } from '@tsq/protocol'
 
+import { isKeptTopic } from '../base/dead-letter-names.ts'
 import type { Broker } from '../broker.ts'
 import { PublishFailure } from '../log/outcomes.ts'
 import type { Replicator } from '../log/replicator.ts'
@@ -10,11 +11,11 @@ import type { TopicFolder } from '../storage/topic-folder.ts'
 import { TopicFolders } from '../storage/topic-folders.ts'
 import { MountedDataPath } from './mounted-data-path.ts'
 
-/** How often to check whether all messages are settled. */
+/** How often to check whether all messages have moved. */
 const CHECK_INTERVAL_MS = 1_000
 
-/** The local copy of a failed node's topics. */
-export interface AdoptedTopicsOptions {
+/** The local copy of a node's stream. */
+export interface RestoredTopicsOptions {
   /** Contains the `topics` folder. */
   readonly dataPath: string
   /** The id of the node that wrote them. */
@@ -25,17 +26,20 @@ export interface AdoptedTopicsOptions {
   readonly hasFollowedCatalog?: boolean
 }
 
-/** The topics of a failed node, served alongside the broker's own until all their messages are settled. They accept no publishes. */
-export class AdoptedTopics extends MountedDataPath {
+/**
+ * The logs from the stream of a node that is gone. They deliver nothing and take nothing: they are
+ * open only so that they can be copied into shards.
+ */
+export class RestoredTopics extends MountedDataPath {
   readonly kind = 'adopted'
   readonly nodeId: number
   readonly replicator: Replicator | undefined
-  readonly refusal = new PublishFailure('other', 'adopted topics take no publishes')
+  readonly refusal = new PublishFailure('other', 'restored topics take no publishes')
   readonly ownRefusal = this.refusal
   readonly #opened = Promise.withResolvers<void>()
   /** Resolves once all topics are open, or when this is closed. */
   readonly opened = this.#opened.promise
-  /** Called once, when all messages are settled. */
+  /** Called once, when no log has messages left. */
   onSettled: (() => void) | undefined
   readonly #store: TopicFolders
   readonly #hasFollowedCatalog: boolean
@@ -44,13 +48,13 @@ export class AdoptedTopics extends MountedDataPath {
   #closing: Promise<void> | undefined
 
   /**
-   * Opens the topics, a few at a time, and serves them. Creates the broker's own topics and channels where they are
+   * Opens the topics, a few at a time. Creates the broker's own topics and channels where they are
    * missing. A topic that cannot be opened or created is retried every 10 s.
    *
    * @throws file system errors.
    */
-  constructor(own: Broker, given: AdoptedTopicsOptions) {
-    super(own, 'ADOPTED')
+  constructor(own: Broker, given: RestoredTopicsOptions) {
+    super(own, 'RESTORED')
     const { dataPath, nodeId, replicator, hasFollowedCatalog = false } = given
     this.#hasFollowedCatalog = hasFollowedCatalog
     this.nodeId = nodeId
@@ -75,21 +79,26 @@ export class AdoptedTopics extends MountedDataPath {
     return this.parts
   }
 
-  deadTopic(name: TopicName): TopicPart {
-    return this.own.deadTopic(name)
+  /** No lease ends here, because no worker could have renewed it. */
+  isUnopened(): boolean {
+    return true
   }
 
-  recordTopic(name: TopicName, idPrefix: number, hasResults: boolean): TopicPart | undefined {
-    return this.own.recordTopic(name, idPrefix, hasResults)
+  deadTopic(): never {
+    throw this.refusal
+  }
+
+  recordTopic(): undefined {
+    return undefined
   }
 
   /** Opens the topics one step at a time, since there may be thousands. */
   *#openAll(): Steps<void> {
     for (const [name, folder] of this.folders) {
-      const serve = (): void => this.#serve(folder)
-      const error = this.logContext.retryQueue.attempt(`serve topic ${name}`, serve)
+      const open = (): void => this.#open(folder)
+      const error = this.logContext.retryQueue.attempt(`open topic ${name}`, open)
       if (error)
-        this.logger.error(`TOPIC(${name}): not served yet, will retry - ${error.message}`, {
+        this.logger.error(`TOPIC(${name}): not open yet, will retry - ${error.message}`, {
           about: 'disk',
         })
       yield
@@ -101,39 +110,39 @@ export class AdoptedTopics extends MountedDataPath {
     this.#resolveIfOpen()
   }
 
-  #serve(folder: TopicFolder): void {
+  #open(folder: TopicFolder): void {
     // It may have been deleted in the meantime.
     if (this.folders.get(folder.name) !== folder) return
     const topic = this.find(folder.name) ?? this.openPart(folder)
     this.#resolveIfOpen()
-    this.#join(topic)
+    this.update(topic.name)
+    this.#introduce(topic)
   }
 
-  #join(topic: TopicPart): void {
+  /** Applies a topic's entry in the catalog to its log here. */
+  update(name: TopicName): void {
+    const part = this.find(name)
+    if (part && this.own.catalog?.catchUp(part, this.#hasFollowedCatalog) === 'deleted')
+      this.delete(name)
+  }
+
+  /** Gives the broker the log's topic and channels, which the topic's partition takes from there. */
+  #introduce(part: TopicPart): void {
+    if (part.isExiting) return
     const { own } = this
-    if (own.catalog?.catchUp(topic, this.#hasFollowedCatalog) === 'deleted') {
-      this.delete(topic.name)
-      return
-    }
-    const isNew = own.find(topic.name) === undefined
-    const target = own.topic(topic.name)
-    target.addPart(topic, isNew && target.own.catalogVersion === undefined)
+    const isNew = own.find(part.name) === undefined
+    const topic = own.topic(part.name)
+    topic.takeConfiguration(part, isNew && topic.own.catalogVersion === undefined)
+    // This node may have other patterns than the one that wrote the log.
+    if (!isKeptTopic(part.name)) own.replicated.raise(topic)
   }
 
   #resolveIfOpen(): void {
     if (this.openParts.size === this.folders.size) this.#opened.resolve()
   }
 
-  /** The pending messages of the open topics, counted once per channel. */
-  get unsettled(): number {
-    let count = 0
-    for (const topic of this.openParts.values()) count += unsettledIn(topic)
-    return count
-  }
-
   #checkLater(): void {
     this.#cancelTimer = this.clock.after(CHECK_INTERVAL_MS, () => {
-      this.#rejoin()
       if (this.#isSettled()) this.onSettled?.()
       else this.#checkLater()
     })
@@ -141,19 +150,10 @@ export class AdoptedTopics extends MountedDataPath {
 
   #isSettled(): boolean {
     if (this.openParts.size < this.folders.size) return false
-    // The adopted data is deleted next, so the successors of its moved messages must be durable.
-    // Its schedules wait there until the topic is partitioned.
     for (const topic of this.openParts.values())
-      if (unsettledIn(topic) + (topic.schedules?.count ?? 0) > 0 || !topic.moves.isEmpty)
+      if (unsettledIn(topic) + (topic.schedules?.count ?? 0) > 0 || topic.conversion !== undefined)
         return false
     return true
-  }
-
-  /** The broker's own topics may have been closed and reopened as new objects. */
-  #rejoin(): void {
-    for (const topic of this.openParts.values()) {
-      if (this.own.find(topic.name) !== undefined && !this.isJoined(topic)) this.#join(topic)
-    }
   }
 
   delete(name: string): void {
@@ -168,7 +168,7 @@ export class AdoptedTopics extends MountedDataPath {
     })
   }
 
-  /** Detaches the topics from their subscribers, then persists their state. */
+  /** Persists the topics' state. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
