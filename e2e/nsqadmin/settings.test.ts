@@ -76,6 +76,17 @@ describe('settings and replay in a browser', () => {
     await until('the others are skipped', async () => (await depth('mail')) === count)
   })
 
+  it('says what several partitions make final before it saves them', async () => {
+    await view.open('/topics/orders?view=settings')
+    await page.getByLabel('New value of partitions').fill('3')
+    await page.getByLabel('New value of order_by').fill('json:/customer')
+    await view.button('Save 2 changes').click()
+    const dialog = page.getByRole('dialog')
+    await dialog.getByText(/order_by=json:\/customer, dedupe_by=id .* become final/).waitFor()
+    await dialog.getByRole('button', { name: 'Cancel' }).click()
+    await view.button('Undo').click()
+  })
+
   it('changes settings on every node, and reports invalid ones', async () => {
     await view.open('/topics/orders')
     await page.getByRole('link', { name: 'Settings' }).click()

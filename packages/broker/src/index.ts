@@ -164,6 +164,7 @@ export {
   formatFilter,
   uniteFilters,
 } from './settings/values/filter.ts'
+export { keyFieldsOf, tryKeyFields } from './history/key-fields.ts'
 export { samplePointer } from './peek/pointer-sample.ts'
 export { isSameOrLater, locateMessage, precedesChannel, type Whereabouts } from './peek/locate.ts'
 export type { Peeked, PeekLimits } from './peek/peek.ts'

@@ -29,6 +29,7 @@ export {
   settingsOf,
   type TopicEntry,
   unfinishedRestore,
+  widthOf,
 } from './partitions/catalog/entry.ts'
 export { seekOf } from './partitions/catalog/seek.ts'
 export type { Coordinator } from './partitions/coordinator/coordinator.ts'

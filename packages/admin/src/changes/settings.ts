@@ -15,6 +15,7 @@ import type {
   TopicSettingsOptions,
 } from '../api/types.ts'
 import { describeDiscard, isLimitSetting } from '../responses/previews.ts'
+import { type CountEffects, effectsOfCount } from './partitions.ts'
 import { applied, previewOf, unlessRefused, wordsOf } from './report.ts'
 import type { Change, Preview, Target } from './types.ts'
 
@@ -44,10 +45,18 @@ export function changingSettings(
       ].filter((part) => part !== undefined)
       if (parts.length === 0) parts.push(await previewReach(admin, topic))
       const losses = parts.filter(({ effect }) => effect === 'loss')
+      const { final, pause } = channel === undefined ? await previewCount(admin, topic, change) : {}
+      const effects = [...losses.map((one) => one.summary), ...(final === undefined ? [] : [final])]
       return {
+        ...(final !== undefined && { final: true }),
         effect: losses.length > 0 ? 'loss' : 'change',
-        summary: [`Saves ${stated} for ${subject}.`, ...losses.map((one) => one.summary)].join(' '),
-        notes: [...new Set(parts.flatMap(({ notes }) => notes))],
+        summary: [`Saves ${stated} for ${subject}.`, ...effects].join(' '),
+        notes: [
+          ...new Set([
+            ...parts.flatMap(({ notes }) => notes),
+            ...(pause === undefined ? [] : [pause]),
+          ]),
+        ],
         gaps: [...new Set(parts.flatMap(({ gaps }) => gaps))],
       }
     },
@@ -77,6 +86,20 @@ export function changingSettings(
       )
     },
   }
+}
+
+/** Empty unless the change gives the topic another partition count. */
+export async function previewCount(
+  admin: Admin,
+  topic: string,
+  change: PlainTimes<SettingsChange>,
+): Promise<CountEffects> {
+  if (!(Number(change['partitions']) > 0)) return {}
+  const current = await unlessRefused(admin.topicSettings(topic))
+  const texts = Object.entries(change).map(
+    ([name, value]) => [name.replaceAll('-', '_'), value?.toString()] as const,
+  )
+  return effectsOfCount(Object.fromEntries(texts), current?.nodes[0])
 }
 
 function valuesOf({ nodes }: AdminResult<EffectiveSettings>): string {

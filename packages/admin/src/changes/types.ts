@@ -13,6 +13,8 @@ export interface Preview {
   readonly nodes?: readonly string[]
   /** `none` only if every node has answered. `loss`: it discards something, or may. */
   readonly effect: 'none' | 'change' | 'loss'
+  /** Set if it fixes something that is hard to change afterwards. The summary says what. */
+  readonly final?: true
 }
 
 /** What a change has done. */

@@ -60,6 +60,16 @@ const filterTrial = object({
   has_match: boolean('True if the filter matches one of them.'),
 })
 
+const fieldTrial = object(
+  {
+    setting: choice(['order_by', 'dedupe_by']),
+    field: text('Such as `json:/customer`.'),
+    checked: integer('How many waiting messages were read, up to the first match or for 2 s.'),
+    has_match: boolean('True if one of them has the field, or the header that takes its place.'),
+  },
+  { near_match: text('A similar field that one of them has.') },
+)
+
 export const SETTINGS = object(
   {
     settings: map('The effective value of every setting, by name.'),
@@ -78,6 +88,10 @@ export const SETTINGS = object(
       'With `preview=true` and `with_channels=true`: what the change would discard.',
     ),
     filters: list(filterTrial, 'Likewise: whether each given filter matches a stored message.'),
+    key_fields: list(
+      fieldTrial,
+      'Likewise, with `partitions` above 1: whether a waiting message has each field of the keys.',
+    ),
     warning_codes: list(
       choice(['SETTINGS_UNSAVED']),
       'The codes of the warnings that a program may act on. `SETTINGS_UNSAVED`: a crash would undo the last change.',

@@ -28,6 +28,7 @@ import { type DeclaredLoss, declaredLosses } from './declared-losses.ts'
 import { DeclaredRecord, INITIAL, withInitial } from './declared-record.ts'
 import type { DiscardHost } from './discarding.ts'
 import { areOfQueue, WHOLE_QUEUE } from './implied.ts'
+import { checkKeyFields } from './key-check.ts'
 import { merge, type Scope, type Values, type Wanted } from './merge.ts'
 import { outsideWarning } from './outside-warning.ts'
 import { renewSchedules } from './renewal.ts'
@@ -394,6 +395,15 @@ export class Declaration {
       this.#host.replication!.coordinator?.operations.checkSettings(this.#name, values)
     this.widensFilter = widensFilter(this.topic, this.#channel, values)
     if (isDryRun) return
+    const checking = this.#statesPartitions
+      ? checkKeyFields(this.#host, this.#name, ofTopic)
+      : undefined
+    const keys = checking && (await checking)
+    this.warnings.push(...(keys?.warnings ?? []))
+    if (keys?.refusal !== undefined) {
+      this.warnings.push(`partitions is not applied: ${keys.refusal}`)
+      return this.applySettings(select(given, (name) => name !== 'partitions'))
+    }
     const highest = Number(this.#stored.values[HIGHEST] ?? 0)
     const counting = declaredLosses(this.#host, {
       topic: this.topic,

@@ -14,13 +14,11 @@ import {
   TimeSlicer,
   type TopicSettings,
 } from '@tsq/broker'
-import { channelIn, gapsIn, heldThroughout, type Holdings, type Replication } from '@tsq/cluster'
+import { channelIn, type Replication } from '@tsq/cluster'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import type { Values } from './merge.ts'
-
-/** A node counts for at most 2 s. */
-const PEER_TIMEOUT_MS = 5_000
+import { previewOnPeers } from './peer-previews.ts'
 
 type Preview = ResponseBody<'Settings'>
 type Discard = NonNullable<Preview['discards']>[number]
@@ -118,27 +116,11 @@ class LossCount {
 
   /** The previews of the other nodes that have the topic. */
   async #askPeers(params: Readonly<Record<string, string>>, body: object): Promise<Preview[]> {
-    const { replication } = this.#host
     const { topic, isShared } = this.#proposal
-    const coordinator = replication?.coordinator
-    // Without the catalog, the change reaches no other node.
-    if (!isShared || coordinator === undefined) return []
-    const query = new URLSearchParams({ topic, ...params, dry_run: 'true', preview: 'true' })
-    const url = `/topic/settings?${query.toString()}`
-    const call = { method: 'PUT', url, body: JSON.stringify(body) }
-    const heldBefore = replication!.holdingsOf(topic)
-    const answers = await Promise.all(
-      coordinator.peers.others.map(({ id }) => coordinator.routes.send(id, call, PEER_TIMEOUT_MS)),
-    )
-    const held: Holdings[] = [heldThroughout(heldBefore, replication!.holdingsOf(topic))]
-    const previews: Preview[] = []
-    for (const answer of answers) {
-      if ('reason' in answer || (answer.status !== 200 && answer.status !== 404)) continue
-      held.push(answer.holdings)
-      if (answer.status === 200) previews.push(JSON.parse(answer.text) as Preview)
-    }
+    if (!isShared) return []
+    const { previews, gaps } = await previewOnPeers(this.#host.replication, topic, params, body)
     this.#isOnPeers ||= previews.length > 0
-    for (const gap of gapsIn(held)) this.#gaps.add(gap)
+    for (const gap of gaps) this.#gaps.add(gap)
     return previews
   }
 

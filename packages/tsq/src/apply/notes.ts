@@ -1,5 +1,7 @@
 // What the reader of a plan should know beside its changes.
 
+import { effectsOfCount } from '@tsq/admin/changes'
+
 import { repartitions } from './changes.ts'
 import { hasKeysOrIds } from './defaults.ts'
 import { obstacleToResize } from './partitions.ts'
@@ -15,6 +17,13 @@ export async function pauseNotes(
     .filter((one) => cluster.replicates && one.kind === 'topic' && one.action === 'create')
     .filter((one) => hasKeysOrIds(settingsOf(one)) && !('partitions' in settingsOf(one)))
     .map((one) => `${labelOf(one)} is partitioned, so that its order and ids hold on all nodes`)
+  for (const change of changes) {
+    if (change.kind !== 'topic' || !('partitions' in settingsOf(change))) continue
+    const current =
+      change.action === 'create' ? undefined : (await cluster.settings(change.topic)).nodes[0]
+    const { final } = effectsOfCount(settingsOf(change), current)
+    if (final !== undefined) notes.push(`${labelOf(change)}: ${final}`)
+  }
   for (const change of changes.filter(repartitions)) {
     const topic = running.get(change.topic)!
     const isFirst = topic.partitions === undefined

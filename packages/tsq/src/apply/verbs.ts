@@ -137,7 +137,7 @@ async function approve({ changes, losses }: CheckedPlan): Promise<void> {
     await confirm(`${loss}. Apply the file?`)
   } else if (changes.some(repartitions)) {
     await confirm(
-      'Partitioning fixes order_by, dedupe_by and dedupe_count, and a change of the count pauses publishes. Apply the file?',
+      'Several partitions fix order_by, dedupe_by and dedupe_count, and a change of the count pauses publishes. Apply the file?',
     )
   }
 }

@@ -109,10 +109,13 @@ async function planAndMove(admin: Admin, call: Call, names: readonly string[]): 
     report(call, `${dryRun ? 'dry run: ' : ''}nothing was changed`)
     return result
   }
-  if (count > 0 && !yes && isInteractive())
-    await confirm(
-      `order_by, dedupe_by and dedupe_count cannot be changed afterwards. Partition ${counted(count, 'topic')}?`,
-    )
+  if (count > 0 && !yes && isInteractive()) {
+    const final =
+      call.options.partitions > 1
+        ? 'Several partitions make order_by, dedupe_by and dedupe_count final. '
+        : ''
+    await confirm(`${final}Partition ${counted(count, 'topic')}?`)
+  }
   return { ...result, ...(await move(admin, call, plan)) }
 }
 

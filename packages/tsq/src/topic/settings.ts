@@ -10,7 +10,7 @@ import {
   type SettingsResult,
   type TopicSummary,
 } from '@tsq/admin/api'
-import { type Change, changingSettings } from '@tsq/admin/changes'
+import { type Change, changingSettings, previewCount } from '@tsq/admin/changes'
 import { defineOptions, duration } from '@tsq/daemon'
 import {
   alignColumns,
@@ -54,8 +54,6 @@ const setTopicOptions = defineOptions({
     doc: 'how long a change of the partition count may pause publishes before it is given up; 0 for 5s',
   }),
 })
-const FIXED =
-  'order_by, dedupe_by and dedupe_count are fixed while a topic has several partitions, and changing its partition count pauses publishes. Earlier messages that are delayed, returned or rerun then have no order with new ones'
 const NOT_COVERED = 'not covered: any node that has the topic and is down now'
 
 const partitionColumns: readonly Column<PartitionSummary>[] = [
@@ -151,14 +149,15 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       const { maxPauseMs } = call.options
       const isPartitioning = Number(change['partitions']) > 0
       if (!isPartitioning && maxPauseMs > 0) call.ignore(['maxPauseMs'], 'without partitions=')
-      if (isPartitioning) {
-        if (isInteractive() && !call.options.yes) await confirm(`${FIXED}. Partition ${topic}?`)
-        else call.warn(`note: ${FIXED}`)
-      }
       const confirmed = async (admin: Admin): Promise<Change<SettingsResult>> => {
         const advice = `create it first: tsq channel create ${topic} ${channel}`
         const { filter, ...others } = change
         let discard = call.options.yes
+        const { final, pause } = await previewCount(admin, topic, change)
+        const effects = [final, pause].filter((text) => text !== undefined).map(escaped)
+        if (effects.length > 0 && isInteractive() && !call.options.yes)
+          await confirm(`${effects.join(' ')} Change the partitions of ${topic}?`)
+        else for (const text of effects) call.warn(`note: ${text}`)
         if (channel !== undefined && (filter ?? 'off') !== 'off') {
           const maySkip = await confirmFilter(call, admin, topic, channel, filter!).catch(
             hint('CHANNEL_NOT_FOUND', advice),

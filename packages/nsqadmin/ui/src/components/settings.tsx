@@ -59,19 +59,19 @@ function SettingsForm({ queue, isQueue, settings }: SettingsFormProps) {
   const submit = (event: FormEvent): void => {
     event.preventDefault()
     const change = changeSettings(queue, changeOf(edits))
-    const title = 'Save, and discard what is stored?'
     saving.reset()
     // This callback is not called after Undo, or if the user has left the form.
     checking.mutate(change, {
-      onSuccess({ effect }) {
-        if (effect !== 'loss') saving.send(change)
-        else
-          confirmAction({
-            title,
-            verb: 'Save and discard',
-            change: withDiscard(change),
-            onDone: keepUnlessSaved,
-          })
+      onSuccess({ effect, final }) {
+        const onDone = keepUnlessSaved
+        if (effect === 'loss') {
+          const title = 'Save, and discard what is stored?'
+          confirmAction({ title, verb: 'Save and discard', change: withDiscard(change), onDone })
+        } else if (final) {
+          confirmAction({ title: 'Save, and make the keys final?', verb: 'Save', change, onDone })
+        } else {
+          saving.send(change)
+        }
       },
     })
   }

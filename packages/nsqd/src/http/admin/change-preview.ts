@@ -5,6 +5,7 @@ import { filterOf, previewChange } from '@tsq/broker'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
+import { tryKeysHere } from '../../declare/key-check.ts'
 import type { Values } from '../../declare/merge.ts'
 import { type AdminHost, topicOf } from '../params.ts'
 import { checkChange, settingsIn } from '../setting-checks.ts'
@@ -33,14 +34,16 @@ export async function previewOfChange(
   nsqd: AdminHost,
   request: HttpRequest,
   name: TopicName,
-): Promise<Pick<ResponseBody<'Settings'>, 'discards' | 'filters'>> {
+): Promise<Pick<ResponseBody<'Settings'>, 'discards' | 'filters' | 'key_fields'>> {
   const { broker, slicer } = nsqd
   const change = changeIn(nsqd, request, name)
   const topic = topicOf(nsqd, name)
   if (topic.settings.refuses(change.topic))
     throw new HttpError(409, `SETTINGS_DAMAGED ${topic.settings.damageReport}`)
   const { discards, filters } = await slicer.run(previewChange(broker, topic, change, broker.clock))
+  const fixesKeys = Number(change.topic['partitions']) > 1 && !topic.settings.isDamaged
   return {
+    ...(fixesKeys && { key_fields: await tryKeysHere(nsqd, name, change.topic) }),
     discards,
     filters: filters.map(({ hasMatch, ...others }) => ({ ...others, has_match: hasMatch })),
   }

@@ -17,6 +17,7 @@ import { parseTime } from '@tsq/protocol/values'
 
 import { catalogWarnings, changeTopic } from './cluster-changes.ts'
 import { hasKeysOrIds, impliedPartitions } from '../../declare/durability.ts'
+import { checkKeyFields } from '../../declare/key-check.ts'
 import { widensFilter } from '../../declare/widening.ts'
 import { previewOfChange } from './change-preview.ts'
 import { checkDiscards } from './discard-check.ts'
@@ -98,6 +99,9 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           await checkFilterChange(nsqd, request, name, channel, values)
         const counting = checkDiscards(nsqd, request, name, changeOf(request, values, initial))
         if (counting !== undefined) await counting
+        const checking = checkKeyFields(nsqd, name, stated)
+        const keys = checking && (await checking)
+        if (keys?.refusal !== undefined) throw new HttpError(400, `INVALID_SETTING ${keys.refusal}`)
         if (changing.dry_run(request)) return dryRun(name, channel, values)
         const isNew = broker.find(name) === undefined
         // Clients could use a new topic without its channels while it asks other nodes.
@@ -119,7 +123,11 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.logger.warn(scope + text, { about: 'request' })
         if (values['partitions'])
-          warnings.push(...catalogWarnings(request), ...outsideWarning(nsqd.replication!, name))
+          warnings.push(
+            ...(keys?.warnings ?? []),
+            ...catalogWarnings(request),
+            ...outsideWarning(nsqd.replication!, name),
+          )
         const isLocal = changing.cluster(request) === false
         if (isLocal && topic.isReplicated && topic.router === undefined)
           warnings.push(NOT_IN_CATALOG)
