@@ -1,4 +1,4 @@
-// Throughput and failover time of partitioned topics: node bench/dist/partitions/main.js --help
+// Throughput and failover time of replicated topics: node bench/dist/partitions/main.js --help
 
 import { availableParallelism, loadavg } from 'node:os'
 import { parseArgs } from 'node:util'
@@ -17,6 +17,7 @@ import {
   TARGETS,
 } from './throughput.ts'
 
+const DEFAULT_TARGETS = 'replicated,jetstream'
 const HELP = `Usage: node bench/dist/partitions/main.js <nats-server> [options]
 
 Runs three nsqd and three NATS servers on loopback, and prints Markdown tables. Costs are per message.
@@ -26,15 +27,15 @@ Runs three nsqd and three NATS servers on loopback, and prints Markdown tables. 
   --seconds=5             length of a throughput run
   --warm-up=2             seconds of unmeasured load on each target
   --loads=${Object.keys(LOADS).join(',')}
-  --targets=${TARGETS.join(',')}
+  --targets=${DEFAULT_TARGETS}, and partitioned for three partitions
   --flag=--name=value     for every nsqd; may be repeated
   --megabytes=100         size of the shard for failover
   --large-megabytes=1000  size for one more run of each fault; 0 for none
   --faults=${FAULTS.join(',')}
 `
 const TARGET_TITLES: Readonly<Record<TargetName, string>> = {
-  partitioned: 'Three partitions, ordered and deduplicated',
-  unpartitioned: 'Replicated',
+  replicated: 'Replicated, ordered and deduplicated',
+  partitioned: 'The same with three partitions',
   jetstream: 'JetStream with `Nats-Msg-Id`',
 }
 
@@ -46,7 +47,7 @@ const { values, positionals } = parseArgs({
     seconds: { type: 'string', default: '5' },
     'warm-up': { type: 'string', default: '2' },
     loads: { type: 'string', default: Object.keys(LOADS).join(',') },
-    targets: { type: 'string', default: TARGETS.join(',') },
+    targets: { type: 'string', default: DEFAULT_TARGETS },
     flag: { type: 'string', multiple: true, default: [] },
     megabytes: { type: 'string', default: '100' },
     'large-megabytes': { type: 'string', default: '1000' },
@@ -98,21 +99,21 @@ function startCluster(): Promise<ReplicatedCluster> {
 
 async function reportThroughput(): Promise<void> {
   await using cluster = await startCluster()
-  await prepareThroughput(cluster)
+  await prepareThroughput(cluster, targets)
   for (const load of loads.map((name) => LOADS[name]!)) {
     const options = { repeats, seconds, warmUpSeconds, targets }
     const runs = await measureThroughput(cluster, load, options, log)
     const costs = ['NATS operations', 'NATS, bytes', 'nsqd, µs', 'NATS, µs', 'Producers, µs']
-    printHeadings(load.title, 'msg/s', 'Partitioned ÷ this', ...costs)
+    printHeadings(load.title, 'msg/s', 'Replicated ÷ this', ...costs)
     for (const [name, own] of runs) {
       const rates = own.map(({ perSecond }) => perSecond)
-      const ratios = runs.get('partitioned')?.map(({ perSecond }, i) => perSecond / rates[i]!)
+      const ratios = runs.get('replicated')?.map(({ perSecond }, i) => perSecond / rates[i]!)
       const cost = (key: keyof Run, digits = 0): string =>
         median(own.map((run) => run[key]))!.toFixed(digits)
       printRow(
         TARGET_TITLES[name],
         summarize(rates, 0),
-        name === 'partitioned' || ratios === undefined ? '' : summarize(ratios, 2),
+        name === 'replicated' || ratios === undefined ? '' : summarize(ratios, 2),
         cost('natsOperations', 3),
         cost('natsBytes'),
         cost('nsqdCpu'),

@@ -8,13 +8,13 @@ import type { ReplicatedCluster } from '@tsq/testing/cluster'
 
 import { type Costs, startMeter } from './costs.ts'
 import { type Invoice, Invoices } from './invoices.ts'
-import { createPartitioned, createUnpartitioned, STUCK_MS, verifyDepth } from './topics.ts'
+import { createPartitioned, STUCK_MS, verifyDepth } from './topics.ts'
 
 const PARTITIONS = 3
 const BODY_BYTES = 200
 const JETSTREAM_TIMEOUT_MS = 30_000
 
-export const TARGETS = ['partitioned', 'unpartitioned', 'jetstream'] as const
+export const TARGETS = ['replicated', 'partitioned', 'jetstream'] as const
 export type TargetName = (typeof TARGETS)[number]
 
 export interface Load {
@@ -24,9 +24,14 @@ export interface Load {
   readonly connections: number
   /** Whether each of those is a pool over all nodes instead, which gets the customer as the key. */
   readonly isPooled?: boolean
+  /** Which node gets all connections: the leader of the replicated topic, or another. By default they are spread. */
+  readonly on?: 'leader' | 'follower'
 }
 
 export const LOADS: Readonly<Record<string, Load>> = {
+  leader: { title: '1 producer, on the leader', producers: 1, connections: 1, on: 'leader' },
+  forwarded: { title: '1 producer, on another node', producers: 1, connections: 1, on: 'follower' },
+  16: { title: '16 producers', producers: 16, connections: 16 },
   64: { title: '64 producers', producers: 64, connections: 64 },
   shared: { title: '64 producers on 3 connections', producers: 64, connections: 3 },
   pool: { title: '64 producers on one pool', producers: 64, connections: 1, isPooled: true },
@@ -38,7 +43,7 @@ export const LOADS: Readonly<Record<string, Load>> = {
 /** The loads share the topics and the stream. */
 const INVOICES: Readonly<Record<TargetName, Invoices>> = {
   partitioned: new Invoices(BODY_BYTES),
-  unpartitioned: new Invoices(BODY_BYTES),
+  replicated: new Invoices(BODY_BYTES),
   jetstream: new Invoices(BODY_BYTES),
 }
 
@@ -60,9 +65,13 @@ export interface ThroughputOptions {
 }
 
 /** Creates the topics. */
-export async function prepareThroughput(cluster: ReplicatedCluster): Promise<void> {
+export async function prepareThroughput(
+  cluster: ReplicatedCluster,
+  targets: readonly TargetName[],
+): Promise<void> {
+  await createPartitioned(cluster, 'replicated', 1)
+  if (!targets.includes('partitioned')) return
   await createPartitioned(cluster, 'partitioned', PARTITIONS)
-  await createUnpartitioned(cluster, 'unpartitioned')
   await cluster.until(
     'each node leads one partition',
     async () => {
@@ -79,10 +88,14 @@ export async function measureThroughput(
   { repeats, seconds, warmUpSeconds, targets }: ThroughputOptions,
   log: (text: string) => void,
 ): Promise<Map<TargetName, Run[]>> {
-  await using partitioned = nsqdTarget(cluster, 'partitioned', load)
-  await using unpartitioned = nsqdTarget(cluster, 'unpartitioned', load)
+  const [leader] = await cluster.leaders('replicated', STUCK_MS)
+  const nodes = cluster.nodes.filter(
+    (node) => load.on === undefined || (node === leader) === (load.on === 'leader'),
+  )
+  await using replicated = nsqdTarget(cluster, nodes, 'replicated', load)
+  await using partitioned = nsqdTarget(cluster, nodes, 'partitioned', load)
   await using stream = await jetStreamTarget(cluster)
-  const byName = { partitioned, unpartitioned, jetstream: stream }
+  const byName = { replicated, partitioned, jetstream: stream }
   const runs = new Map(targets.map((name) => [name, [] as Run[]]))
   for (const name of targets) await publishFor(warmUpSeconds, load, byName[name], INVOICES[name])
   for (let repeat = 0; repeat < repeats; repeat++) {
@@ -119,8 +132,12 @@ async function publishFor(
   return ((invoices.count - before) * 1_000) / (performance.now() - startMs)
 }
 
-function nsqdTarget(cluster: ReplicatedCluster, topic: string, load: Load): Target {
-  const { nodes } = cluster
+function nsqdTarget(
+  cluster: ReplicatedCluster,
+  nodes: ReplicatedCluster['nodes'],
+  topic: string,
+  load: Load,
+): Target {
   const { connections, isPooled = false } = load
   const producers = Array.from({ length: connections }, (_, i) => {
     if (isPooled) return new ProducerPool({ nsqd: cluster.addresses })

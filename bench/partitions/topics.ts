@@ -6,11 +6,6 @@ const CHANNELS = ['unread']
 /** Ends a run that is stuck. */
 export const STUCK_MS = 300_000
 
-/** A replicated topic without settings. */
-export function createUnpartitioned(cluster: ReplicatedCluster, topic: string): Promise<void> {
-  return cluster.createTopic(topic, CHANNELS)
-}
-
 /** An ordered and deduplicated topic. */
 export function createPartitioned(
   cluster: ReplicatedCluster,
