@@ -326,7 +326,10 @@ test('a channel may turn order off, before or after partitioning, and keeps that
   await cluster.change({ kind: 'set', values: { partitions: 2, ...SETTINGS } })
   await cluster.change({ kind: 'create', channel })
   await set('after', 'off')
-  await assert.rejects(set('after', 'key'), /the topic's order_by=json:\/key, or off$/)
+  await assert.rejects(
+    set('after', 'key'),
+    /the topic's order_by=json:\/key or off while the topic has several/,
+  )
   await assert.rejects(cluster.change({ kind: 'set', values: { order_by: 'off' } }), /is fixed/)
   await publish(cluster, 0, 20)
   leaderOf(cluster).kill()

@@ -23,6 +23,13 @@ import {
 const NO_REFUSALS = json.toBytes(REFUSALS, [])
 const OUTDATED = 'the topic was deleted, or its partition count is changing'
 
+export interface AppendHost {
+  /** Returns undefined if the target's layout has been replaced. If it throws, nothing has been appended. */
+  find(target: Target): TopicPart | undefined
+  /** Called before the batch is appended. @param senderCount counts a sender once for each run of its messages. */
+  countBatch(senderCount: number): void
+}
+
 interface FoundTarget {
   readonly target: Target
   readonly part: TopicPart | undefined
@@ -32,23 +39,25 @@ interface FoundTarget {
  * Appends a forwarded batch. Resolves to the response once the stream has the batch's messages, and
  * the originals of any duplicates among them.
  *
- * @param find returns undefined if the target's layout has been replaced. If `find` throws, nothing
- * has been appended.
  * @throws {PublishFailure} if the outcome is unknown.
  */
-export async function appendBatch(
-  batch: Buffer,
-  find: (target: Target) => TopicPart | undefined,
-): Promise<Buffer> {
+export async function appendBatch(batch: Buffer, host: AppendHost): Promise<Buffer> {
   const targets: FoundTarget[] = []
   let count = 0
+  let senderCount = 0
+  let lastSender = -1
   for (const reader = new BatchReader(batch); reader.next();) {
     if (reader.kind === KIND.target) {
       const target = reader.target()
-      targets.push({ target, part: find(target) })
-    } else count += 1
+      targets.push({ target, part: host.find(target) })
+      continue
+    }
+    count += 1
+    if (reader.sender !== lastSender) senderCount += 1
+    lastSender = reader.sender
   }
-  const results = Buffer.allocUnsafe(count * RESULT_BYTES)
+  host.countBatch(senderCount)
+  const results = Buffer.allocUnsafe(count * RESULT_BYTES + NO_REFUSALS.length)
   const refusals: Refusal[] = []
   /**
    * After one refusal, the same sender's later messages get the same refusal, so that they cannot
@@ -65,7 +74,7 @@ export async function appendBatch(
       index += 1
       continue
     }
-    let result = refused.get(reader.sender) ?? DUPLICATE
+    let result = refusals.length === 0 ? DUPLICATE : (refused.get(reader.sender) ?? DUPLICATE)
     const { target, part } = targets[index]!
     try {
       if (result === DUPLICATE && reader.kind !== KIND.withdrawn) {
@@ -99,13 +108,14 @@ export async function appendBatch(
     at = results.writeDoubleBE(result, at)
     at = results.writeUInt32BE(part?.idPrefixes[0] ?? 0, at)
   }
-  await Promise.all(
-    Array.from(awaited, ([{ intake, endSequence }, from]) => whenStored(intake, from, endSequence)),
-  )
-  return Buffer.concat([
-    results,
-    refusals.length === 0 ? NO_REFUSALS : json.toBytes(REFUSALS, refusals),
-  ])
+  const waits: Promise<void>[] = []
+  for (const [{ intake, endSequence }, from] of awaited)
+    waits.push(whenStored(intake, from, endSequence))
+  await (waits.length === 1 ? waits[0] : Promise.all(waits))
+  if (refusals.length > 0)
+    return Buffer.concat([results.subarray(0, at), json.toBytes(REFUSALS, refusals)])
+  results.set(NO_REFUSALS, at)
+  return results
 }
 
 /**

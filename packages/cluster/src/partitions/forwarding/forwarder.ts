@@ -11,6 +11,7 @@ import { MESSAGE_HEADER_BYTES, type MessageKind, PREFIX_OFFSET, RESULT_BYTES } f
 import type { BatchBuffers } from './batch-buffers.ts'
 import { type Batch, BatchQueue } from './batch-queue.ts'
 import { Probes } from './probes.ts'
+import { ReturningSenders } from './returning-senders.ts'
 import { LARGE_BATCH_BYTES, type SendWindow } from './send-window.ts'
 import type { Sender, ShardQueue } from './sender.ts'
 
@@ -58,13 +59,14 @@ export interface ForwarderContext {
  * batch that certainly had no effect is sent to the next leader. A batch with an unknown outcome
  * fails, since another leader could store it a second time.
  *
- * The next batch is sent as soon as the response arrives, because the leader delays its next record
- * for the nodes that it has just responded to (`GroupCommit`).
+ * The next batch waits only for the senders that are about to return. The leader in turn delays its
+ * next record for the nodes that it has just responded to (`GroupCommit`).
  */
 export class Forwarder implements ShardQueue {
   readonly shard: number
   readonly #context: ForwarderContext
   readonly #waiting: BatchQueue
+  readonly #returning: ReturningSenders
   /** The batch of the last message that was added. */
   #added: Batch | undefined
   #current: Batch | undefined
@@ -77,6 +79,7 @@ export class Forwarder implements ShardQueue {
     this.#context = context
     const batchBytes = Math.min(MAX_BATCH_BYTES, context.requests.fragmentBytes)
     this.#waiting = new BatchQueue(shard, batchBytes, context)
+    this.#returning = new ReturningSenders(context.clock)
   }
 
   /** Undefined while the leader confirms this node's publishes, or no publishes are waiting. */
@@ -123,6 +126,7 @@ export class Forwarder implements ShardQueue {
     this.#waiting.bytes += writer.length
     batch.senders.push(sender)
     batch.numbers.push(number)
+    this.#returning.added(sender)
     this.#sendSoon()
   }
 
@@ -160,6 +164,9 @@ export class Forwarder implements ShardQueue {
 
   async #sendAll(): Promise<void> {
     while (this.#waiting.first !== undefined) {
+      const returns =
+        this.#waiting.bytes < LARGE_BATCH_BYTES ? this.#returning.complete() : undefined
+      if (returns !== undefined) await returns
       // The batch stays in the queue while it waits for a slot, so that other topics can still add
       // messages to it.
       const release = this.#needsSlot(this.#waiting.first)
@@ -180,8 +187,11 @@ export class Forwarder implements ShardQueue {
 
   /** Delivers a batch, and tells the batch's senders the outcome. */
   async #complete(batch: Batch): Promise<void> {
+    const { clock } = this.#context
+    const startMs = clock.now()
     try {
       report(batch, await this.#deliver(batch))
+      this.#returning.answered(batch.senders, clock.now() - startMs)
       this.#unconfirmed = undefined
       // Release the buffer only on success. After a failure, a request that is no longer awaited
       // may still read the buffer.
@@ -189,7 +199,7 @@ export class Forwarder implements ShardQueue {
     } catch (cause) {
       const failure = new PublishFailure('replication', (cause as Error).message, { cause })
       if (this.#unconfirmed !== undefined) {
-        this.#unconfirmed.failure = { atMs: this.#context.clock.now(), reason: failure.message }
+        this.#unconfirmed.failure = { atMs: clock.now(), reason: failure.message }
       }
       batch.senders.forEach((sender, i) => sender.failed(batch.numbers[i]!, failure))
     }
@@ -341,12 +351,15 @@ function failureOf({ reason, isFull, isMaintenance = false }: Refusal): PublishF
 
 function report({ senders, numbers, probes }: Batch, response: Buffer): void {
   const end = senders.length * RESULT_BYTES
-  const failures = json.parse(REFUSALS, response.toString('utf8', end)).map(failureOf)
+  if (response.length < end) throw new RangeError('invalid response')
+  let failures: PublishFailure[] | undefined
   for (let i = 0; i < senders.length; i++) {
     const at = i * RESULT_BYTES
     const result = response.readDoubleBE(at)
-    if (result < 0) senders[i]!.failed(numbers[i]!, failures[-result - 1]!)
-    else if (probes?.handled.has(i) === true)
+    if (result < 0) {
+      failures ??= json.parse(REFUSALS, response.toString('utf8', end)).map(failureOf)
+      senders[i]!.failed(numbers[i]!, failures[-result - 1]!)
+    } else if (probes?.handled.has(i) === true)
       senders[i]!.stored(numbers[i]!, ...probes.handled.get(i)!)
     else senders[i]!.stored(numbers[i]!, result, response.readUInt32BE(at + PREFIX_OFFSET))
   }

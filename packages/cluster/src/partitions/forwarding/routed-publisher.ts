@@ -22,7 +22,7 @@ import {
 import { DUPLICATE, KIND, type MessageKind, TAKEN, WAS_PENDING } from './batch.ts'
 import type { Forwarder } from './forwarder.ts'
 import { IdQueue, type QueueOwner, type SharedIds, type WaitingPublish } from './id-queue.ts'
-import type { Sender } from './sender.ts'
+import { Habit, type Sender } from './sender.ts'
 
 const SIZE_BYTES = 4
 const PENDING = -1
@@ -69,6 +69,7 @@ export class RoutedPublisher implements Publisher, QueueOwner {
   readonly id = (lastId = (lastId + 1) >>> 0)
   readonly name: TopicName
   readonly intake = this
+  readonly habit = new Habit()
   /** Only a leader can tell. See {@link isTaken}. */
   readonly wasTaken = false
   hasTakenIds = false

@@ -66,6 +66,7 @@ const TOO_LARGE = Buffer.concat([
   Buffer.of(STATUS.failed),
   Buffer.from('the response exceeds the payload limit of NATS'),
 ])
+const DONE = Buffer.of(STATUS.done)
 const EMPTY = Buffer.alloc(0)
 
 /**
@@ -153,21 +154,25 @@ export class Requests {
   ): Promise<Buffer> {
     if (node === this.#ownId) {
       const response = this.#handlers.get(METHOD[method])!(shard, body)
-      return Buffer.from((await within(this.#context.clock, timeoutMs, response)) ?? EMPTY)
+      const result = (await within(this.#context.clock, timeoutMs, response)) ?? EMPTY
+      return Buffer.isBuffer(result) ? result : Buffer.from(result)
     }
     let slot = 0
     while (this.#busySlots.has(slot)) slot += 1
     this.#busySlots.add(slot)
-    const header = Buffer.alloc(HEADER_BYTES)
-    header.set([VERSION, METHOD[method], shard])
-    header.writeDoubleBE(this.#sender, SENDER_OFFSET)
-    header.writeUInt32BE(slot, SLOT_OFFSET)
     try {
       for (let at = 0; ; at += this.fragmentBytes) {
         const hasMore = at + this.fragmentBytes < body.length
-        header[3] = (at > 0 ? CONTINUES : 0) | (hasMore ? HAS_MORE : 0)
-        header.writeDoubleBE(++this.#lastNumber, NUMBER_OFFSET)
-        const fragment = Buffer.concat([header, body.subarray(at, at + this.fragmentBytes)])
+        const end = hasMore ? at + this.fragmentBytes : body.length
+        const fragment = Buffer.allocUnsafe(HEADER_BYTES + end - at)
+        fragment[0] = VERSION
+        fragment[1] = METHOD[method]
+        fragment[2] = shard
+        fragment[3] = (at > 0 ? CONTINUES : 0) | (hasMore ? HAS_MORE : 0)
+        fragment.writeDoubleBE(this.#sender, SENDER_OFFSET)
+        fragment.writeUInt32BE(slot, SLOT_OFFSET)
+        fragment.writeDoubleBE(++this.#lastNumber, NUMBER_OFFSET)
+        body.copy(fragment, HEADER_BYTES, at, end)
         const response = this.#request(node, fragment, timeoutMs, isWanted, isDirect)
         if (!hasMore) return await response
         await response.catch((cause: unknown) => {
@@ -251,7 +256,7 @@ export class Requests {
 
 async function responseOf(execute: () => Promise<Uint8Array | void> | undefined): Promise<Buffer> {
   try {
-    return Buffer.concat([Buffer.of(STATUS.done), (await execute()) ?? EMPTY])
+    return Buffer.concat([DONE, (await execute()) ?? EMPTY])
   } catch (error) {
     const status = error instanceof NotDelivered ? STATUS.notDelivered : STATUS.failed
     return Buffer.concat([Buffer.of(status), Buffer.from((error as Error).message)])

@@ -11,6 +11,8 @@ import type { Clock } from '@tsq/broker'
 const ROUND_TRIP_SHARE = 0.5
 const MIN_WAIT_MS = 2
 const MAX_WAIT_MS = 10
+/** The same for batches of many senders, whose nodes first wait for those senders (`ReturningSenders`). */
+const GATHERED = { roundTrips: 3, maxMs: 12 }
 /** Shorter round trips are not worth a wait. */
 const MIN_ROUND_TRIP_MS = 0.5
 /** This share of the expected amount ends the wait, because message sizes vary. */
@@ -43,9 +45,14 @@ export class GroupCommit {
    * Called when a record is acknowledged.
    *
    * @param amount the bytes, or forwarded batches, in that record plus those that are waiting.
+   * @param isGathered whether those batches have many senders each.
    */
-  acknowledged(amount: number, roundTripMs: number): void {
-    const waitMs = Math.min(Math.max(roundTripMs * ROUND_TRIP_SHARE, MIN_WAIT_MS), MAX_WAIT_MS)
+  acknowledged(amount: number, roundTripMs: number, isGathered = false): void {
+    const wantedMs = roundTripMs * (isGathered ? GATHERED.roundTrips : ROUND_TRIP_SHARE)
+    const waitMs = Math.min(
+      Math.max(wantedMs, MIN_WAIT_MS),
+      isGathered ? GATHERED.maxMs : MAX_WAIT_MS,
+    )
     if (this.#backoff > 0) this.#backoff -= 1
     else if (roundTripMs >= MIN_ROUND_TRIP_MS) this.#expected = amount * ENOUGH
     this.#untilMs = this.#clock.now() + waitMs

@@ -37,6 +37,8 @@ const SPARE_BYTES = 16 * 1024 * 1024
  * records waiting for the same space.
  */
 const MAX_WAITING_SHARE = 1 / 4
+/** A batch with this many senders is likely to come from a node that gathers them. */
+const MANY_SENDERS = 3
 /** The size of the pool of reusable drafts. */
 const MAX_FREE_DRAFTS = 4
 
@@ -116,6 +118,8 @@ export class StreamWriter implements EntrySink, Dispatchable {
   #draftBytes = 0
   /** The number of forwarded batches that wait for a record. Undefined unless this is a shard. */
   #batches: number | undefined
+  /** How many of those have many senders. */
+  #gatheredBatches = 0
   #hadFragments = false
   /** When the record in flight was first sent, on the broker's clock. */
   #writingSinceMs: number | undefined
@@ -287,8 +291,9 @@ export class StreamWriter implements EntrySink, Dispatchable {
   }
 
   /** Notes that a forwarded batch is being appended to the shard. */
-  countBatch(): void {
+  countBatch(senderCount: number): void {
     this.#batches! += 1
+    if (senderCount >= MANY_SENDERS) this.#gatheredBatches += 1
   }
 
   writeOwnerRecord(): void {
@@ -365,6 +370,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
       this.#writingSinceMs = this.#clock.now()
       // A batch may span several records, and counts as waiting until the last of those records.
       const batches = this.#sealed.length === 0 && this.#open.isEmpty ? this.#batches : undefined
+      const gathered = this.#gatheredBatches
       const record = draft.record.finish(this.#term.number, this.#term.writer)
       try {
         await this.#appender.write(record)
@@ -374,8 +380,13 @@ export class StreamWriter implements EntrySink, Dispatchable {
       }
       // Closed meanwhile, so publishes must stay refused.
       if (this.#isOver) return
-      this.#groupCommit.acknowledged(this.#demand(), this.#clock.now() - this.#writingSinceMs)
-      if (batches !== undefined) this.#batches! -= batches
+      const roundTripMs = this.#clock.now() - this.#writingSinceMs
+      const isGathered = 2 * this.#gatheredBatches > this.#demand()
+      this.#groupCommit.acknowledged(this.#demand(), roundTripMs, isGathered)
+      if (batches !== undefined) {
+        this.#batches! -= batches
+        this.#gatheredBatches -= gathered
+      }
       this.#acked(draft, record)
     }
     this.#writingSinceMs = undefined

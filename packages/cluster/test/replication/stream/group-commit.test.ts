@@ -46,3 +46,12 @@ test('a wait times out within 10 ms, and the next 4 records do not wait', () => 
   })
   assert.equal(waits.indexOf(true), 4)
 })
+
+test('a record waits longer for nodes that gather many producers', () => {
+  const { clock, timeouts, group } = groupCommit()
+  group.acknowledged(3, 2, true)
+  clock.advance(3)
+  assert.equal(group.shouldWait(2), true)
+  clock.advance(10)
+  assert.deepEqual(timeouts, [6])
+})

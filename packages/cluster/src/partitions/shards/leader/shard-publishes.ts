@@ -2,7 +2,7 @@ import type { TopicPart } from '@tsq/broker'
 
 import type { StreamWriter } from '../../../replication/stream/writer.ts'
 import { NotDelivered } from '../../../replication/transport.ts'
-import { appendBatch } from '../../forwarding/append.ts'
+import { appendBatch, type AppendHost } from '../../forwarding/append.ts'
 import type { Target } from '../../peers/messages.ts'
 import type { CatalogUpdates } from './catalog-updates.ts'
 import type { Mandate } from './mandate.ts'
@@ -15,14 +15,17 @@ import type { ShardLogs } from './shard-logs.ts'
 export class ShardPublishes {
   readonly #logs: ShardLogs
   readonly #updates: CatalogUpdates
-  readonly #writer: StreamWriter
   readonly #mandate: Mandate
+  readonly #host: AppendHost
   #openBatches = 0
 
   constructor(logs: ShardLogs, updates: CatalogUpdates, writer: StreamWriter, mandate: Mandate) {
     this.#logs = logs
     this.#updates = updates
-    this.#writer = writer
+    this.#host = {
+      find: (target) => updates.partitionOf(target),
+      countBatch: (senderCount) => writer.countBatch(senderCount),
+    }
     this.#mandate = mandate
   }
 
@@ -35,9 +38,8 @@ export class ShardPublishes {
   async append(batch: Buffer): Promise<Buffer> {
     this.#checkMandate()
     this.#openBatches += 1
-    this.#writer.countBatch()
     try {
-      return await appendBatch(batch, (target) => this.#updates.partitionOf(target))
+      return await appendBatch(batch, this.#host)
     } finally {
       this.#openBatches -= 1
     }
