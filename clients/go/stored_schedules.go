@@ -20,7 +20,7 @@ const (
 
 const maxScheduleIDBytes = 200
 
-// FoundSchedule is a schedule that [Queue.Schedule] has stored.
+// FoundSchedule is a schedule of a queue.
 type FoundSchedule struct {
 	ID string
 	// Schedule has nsqd's defaults. Its Data is a [json.RawMessage] with the placeholders, so it can be set again as it is.
@@ -29,6 +29,10 @@ type FoundSchedule struct {
 	Next, Last time.Time
 	// Skipped counts the due times at which the job with the schedule's ID was pending, and the outages that have cost runs.
 	Skipped int
+	// Declared reports whether it comes from [QueueOptions.Schedules]. Its ID then begins with the queue's name and a dot.
+	Declared bool
+	// Paused reports whether an operator has paused it.
+	Paused bool
 }
 
 // ListSchedulesOptions select the schedules of a page.
@@ -54,6 +58,8 @@ type scheduleView struct {
 	ID         string
 	Next, Last int64
 	Skipped    int
+	Declared   bool
+	Paused     bool
 	Definition struct {
 		Body, Cron, Zone, Every, Missed, ID, Key, Retry string
 		Priority                                        int
@@ -114,7 +120,7 @@ func (q *Queue[T]) Unschedule(ctx context.Context, id string) (Result, error) {
 	return reply.Result, nil
 }
 
-// FindSchedule returns a schedule that [Queue.Schedule] has stored, or nil if there is none.
+// FindSchedule returns a schedule of the queue, or nil if there is none.
 func (q *Queue[T]) FindSchedule(ctx context.Context, id string) (*FoundSchedule, error) {
 	if err := q.checkScheduleID(ctx, id); err != nil {
 		return nil, err
@@ -126,7 +132,7 @@ func (q *Queue[T]) FindSchedule(ctx context.Context, id string) (*FoundSchedule,
 	return foundSchedule(reply.Schedule), nil
 }
 
-// ListSchedules returns a page of the schedules that [Queue.Schedule] has stored. The options may be nil.
+// ListSchedules returns a page of the queue's schedules, including the declared ones. The options may be nil.
 func (q *Queue[T]) ListSchedules(ctx context.Context, options *ListSchedulesOptions) (*SchedulePage, error) {
 	given := orZero(options)
 	if err := q.check(ctx); err != nil {
@@ -181,7 +187,10 @@ func foundSchedule(view *scheduleView) *FoundSchedule {
 		MaxRunTime: readDuration(d.MaxRunTime), ID: d.ID,
 	}
 	schedule.Data = json.RawMessage(d.Body)
-	return &FoundSchedule{ID: view.ID, Schedule: schedule, Next: timeOf(view.Next), Last: timeOf(view.Last), Skipped: view.Skipped}
+	return &FoundSchedule{
+		ID: view.ID, Schedule: schedule, Next: timeOf(view.Next), Last: timeOf(view.Last),
+		Skipped: view.Skipped, Declared: view.Declared, Paused: view.Paused,
+	}
 }
 
 // readDuration reads nsqd's syntax, which is Go's with days in front.

@@ -2,6 +2,7 @@ import type { Mutant } from './mutant.ts'
 
 const LOG = 'broker/dist/src/schedules/log-schedules.js'
 const CALLS = 'nsqd/dist/src/jobs/operations/schedules.js'
+const MIGRATION = 'nsqd/dist/src/schedules/migrations/declared.js'
 const OWED = 'nsqd/dist/src/schedules/queue/owed.js'
 
 const caughtBy =
@@ -11,11 +12,12 @@ const caughtBy =
     file,
     text,
     replacement,
-    caughtBy: `packages/nsqd/test/schedules/queue/${test}.full.test.ts`,
+    caughtBy: `packages/nsqd/test/schedules/${test}.full.test.ts`,
   })
-const oneNode = caughtBy('one-node')
-const model = caughtBy('model')
-const cluster = caughtBy('cluster')
+const oneNode = caughtBy('queue/one-node')
+const model = caughtBy('queue/model')
+const cluster = caughtBy('queue/cluster')
+const migration = caughtBy('declared/migration')
 
 /** One for each safety rule of the schedules in a queue's log. */
 export const QUEUE_SCHEDULE_MUTANTS: readonly Mutant[] = [
@@ -49,5 +51,17 @@ export const QUEUE_SCHEDULE_MUTANTS: readonly Mutant[] = [
     'nsqd/dist/src/schedules/queue/runner.js',
     'new Date(afterMs).toISOString()',
     'Math.random()',
+  ),
+  migration(
+    'forgets a pause in the move',
+    MIGRATION,
+    'entry.moving.isPaused || undefined',
+    'undefined',
+  ),
+  migration(
+    'runs a named schedule beside its record',
+    'nsqd/dist/src/schedules/run.js',
+    'context.isHandedOver?.(entry)',
+    'false',
   ),
 ]

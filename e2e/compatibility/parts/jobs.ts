@@ -66,6 +66,11 @@ export async function writeDeclaration(nsqd: DaemonProcess, more: object = {}): 
 /** Only the stored record tells the next declaration which values and schedules are its own. */
 export async function assertDeclaration(nsqd: DaemonProcess): Promise<void> {
   await assertSettings(nsqd, { ...DECLARED, ...BY_OPERATOR })
+  const find = JSON.stringify({ calls: [{ op: 'find_schedule', topic: 'jobs', id: 'leap' }] })
+  await until("the schedule is in its queue's log", async () => {
+    const { schedule } = JSON.parse(await nsqd.requestOk('POST', '/calls', find)).replies[0]
+    return schedule?.declared === true && schedule.paused === true
+  })
   await nsqd.requestOk('GET', '/schedule?name=leap')
   const changed = { max_tracked_ids: 6_000, retry_jitter: 0.5, max_attempts: 8 }
   await declare(nsqd, changed, {})

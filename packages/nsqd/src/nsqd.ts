@@ -37,6 +37,8 @@ import { NsqFileSpace } from './offline/nsq-file-space.ts'
 import { hasNsqFiles } from './offline/import/nsq/queue-files.ts'
 import { lockForWriting, ownershipAdvice } from './offline/owned-data-path.ts'
 import type { HttpHost } from './http/host.ts'
+import { Cluster } from './jobs/cluster/nodes.ts'
+import { askOwnSchedules } from './jobs/cluster/own-schedule-calls.ts'
 import { migrateChannel } from './migrations/index.ts'
 import { markDrained, unmarkDrained } from './system/drained-mark.ts'
 import { NodeFiles } from './system/node-files.ts'
@@ -311,6 +313,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
         avoidsEarlierIds: true,
       },
     )
+    const cluster = new Cluster(this)
     this.schedules = new ScheduleService({
       options,
       broker: this.broker,
@@ -318,6 +321,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       configured,
       address: () => this.addresses.http,
       replication,
+      ask: (call) => askOwnSchedules(this, cluster, call),
     })
     this.#drain = new Drain({
       broker: this.broker,

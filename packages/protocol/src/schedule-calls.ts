@@ -73,6 +73,10 @@ export interface ScheduleView {
   readonly last?: number | undefined
   /** How often it has skipped: once for each due time at which its job was pending, and once for each outage after which it has left runs out. Absent for 0. */
   readonly skipped?: number | undefined
+  /** Whether a declaration has made it. `schedule` and `unschedule` are then refused. */
+  readonly declared?: true | undefined
+  /** Whether an operator has paused it. It has no `next` then. */
+  readonly paused?: true | undefined
 }
 
 export interface SchedulePageView {

@@ -585,14 +585,14 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
     return this.#inOrder('request', [`schedule ${id}`], () => this.#schedules.remove(id))
   }
 
-  /** Looks up a schedule that {@link schedule} has added. */
+  /** Looks up a schedule. The id of a declared one is the queue's name, a dot and its own name. */
   async findSchedule(id: string): Promise<FoundSchedule<Input> | undefined> {
     checkScheduleId(id)
     const found = await this.#inOrder('read', [`schedule ${id}`], () => this.#schedules.find(id))
     return found as FoundSchedule<Input> | undefined
   }
 
-  /** Lists a page of the schedules that {@link schedule} has added. */
+  /** Lists a page of the queue's schedules, including the declared ones. */
   async listSchedules(options: ListSchedulesOptions = {}): Promise<SchedulePage<Input>> {
     return this.#track(() => this.#schedules.list(options) as Promise<SchedulePage<Input>>)
   }

@@ -120,7 +120,8 @@ export function checkScheduleId(id: unknown): void {
   refuse(`a schedule's id must be a string of 1 to ${MAX_SCHEDULE_ID_BYTES} bytes${given}`)
 }
 
-function foundScheduleOf({ id, definition, next, last, skipped = 0 }: ScheduleView): FoundSchedule {
+function foundScheduleOf(view: ScheduleView): FoundSchedule {
+  const { id, definition, next, last, skipped = 0, declared = false, paused = false } = view
   const { body, job_name, max_attempts, max_run_time, max_missed, ...same } = definition
   const renamed = {
     name: job_name,
@@ -135,5 +136,7 @@ function foundScheduleOf({ id, definition, next, last, skipped = 0 }: ScheduleVi
     next: next === undefined ? undefined : new Date(next),
     last: last === undefined ? undefined : new Date(last),
     skipped,
+    declared,
+    paused,
   }
 }

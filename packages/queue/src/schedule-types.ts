@@ -18,6 +18,10 @@ export interface FoundSchedule<Input = unknown> {
   readonly last: Date | undefined
   /** How often it has skipped: once for each due time at which its job was pending, and once for each outage after which it has left runs out. */
   readonly skipped: number
+  /** Whether it comes from the option `schedules`. Its id then begins with the queue's name and a dot. */
+  readonly declared: boolean
+  /** Whether an operator has paused it. */
+  readonly paused: boolean
 }
 
 export interface ListSchedulesOptions {

@@ -66,13 +66,13 @@ class ScheduleMethods(_Methods):
         return run_blocking(self._unschedule(Waiter(), id))
 
     def find_schedule(self, id: str) -> FoundSchedule | None:
-        """Look up a schedule that `schedule` has stored."""
+        """Look up a schedule. The id of a declared one begins with the queue's name and a dot."""
         return run_blocking(schedules.find(self._jobs, Waiter(), id))
 
     def list_schedules(
         self, *, prefix: str | None = None, limit: int = 100, after: str | None = None
     ) -> SchedulePage:
-        """A page of up to 1,000 of the schedules that `schedule` has stored."""
+        """A page of up to 1,000 of the queue's schedules, including the declared ones."""
         return run_blocking(schedules.list_page(self._jobs, Waiter(), prefix, limit, after))
 
 

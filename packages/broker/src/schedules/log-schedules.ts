@@ -33,7 +33,7 @@ interface Unsaved extends Omit<Progress, 'skipped'> {
   readonly skipped?: number
   /** The job that proves it; 0 if this log has none. */
   readonly job: number
-  /** Spares a read. */
+  /** Unknown likewise. */
   readonly definition?: string
 }
 
@@ -121,8 +121,9 @@ export class LogSchedules {
     if (stored === undefined) return this.#forgetLost(entry)
     const unsaved = this.#unsaved.get(entry)
     if (unsaved === undefined || unsaved.afterMs < stored.afterMs) return stored
-    const { afterMs, lastMs, wakeMs, skipped = stored.skipped } = unsaved
-    return { ...stored, afterMs, lastMs, wakeMs, skipped }
+    const { afterMs, lastMs, wakeMs } = unsaved
+    const { skipped = stored.skipped, definition = stored.definition } = unsaved
+    return { id, definition, afterMs, lastMs, wakeMs, skipped }
   }
 
   /** What the call with this key has done, if its record is still in the deduplication window. */
@@ -149,6 +150,13 @@ export class LogSchedules {
     }
     this.onChange()
     return kind
+  }
+
+  /** Records a change of an existing schedule's state. Like its progress, that may use the disk's reserve. */
+  update(schedule: StoredSchedule, dueMs: number): void {
+    const entry = this.#index.find(schedule.id)!
+    this.#move(entry, this.#append('advanced', schedule, entry), dueMs)
+    this.onChange()
   }
 
   /** Returns false if there is no such schedule. */
@@ -197,21 +205,22 @@ export class LogSchedules {
    *
    * @param after the schedule after this run.
    * @param jobWith builds the job in PUB_EXT format, given its value for `RUN_HEADER`.
+   * @returns false if the id is taken. The schedule has not advanced then.
    */
-  run(after: StoredSchedule, nextMs: number, jobWith: (proof: string) => Buffer): void {
+  run(after: StoredSchedule, nextMs: number, jobWith: (proof: string) => Buffer): boolean {
     const { intake, log } = this.#part
     const entry = this.#index.find(after.id)!
     const job = jobWith(encodeRun(intake.idOf(entry.record), after.afterMs))
     const sequence = log.endSequence
     intake.publishRun(job)
-    if (log.endSequence === sequence)
-      return this.advance({ ...after, skipped: after.skipped + 1 }, nextMs)
+    if (log.endSequence === sequence) return false
     // A kill must not lose a job that was delivered.
     log.forceWrite()
     const earlier = this.#unsaved.get(entry)
     this.#keep(this.kept.jobs, sequence, 0, [earlier?.job ?? 0])
     this.#setUnsaved(entry, { ...after, lastMs: after.afterMs, job: sequence })
     this.#move(entry, entry.record, nextMs)
+    return true
   }
 
   /** Passes due times that are skipped, or whose job is stored in another log. */

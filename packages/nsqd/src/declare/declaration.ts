@@ -22,8 +22,9 @@ import {
 } from '@tsq/cluster'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
+import { hasSchedulesInLog, withSchedulesInLog } from '../schedules/declared/values.ts'
+import type { ScheduleDirectory } from '../schedules/directory.ts'
 import { untrackedIdWarning } from '../schedules/headers.ts'
-import type { Schedules } from '../schedules/schedules.ts'
 import { type DeclaredLoss, declaredLosses } from './declared-losses.ts'
 import { DeclaredRecord, INITIAL, withInitial } from './declared-record.ts'
 import type { DiscardHost } from './discarding.ts'
@@ -465,23 +466,31 @@ export class Declaration {
     )
   }
 
-  async applySchedules(schedules: Schedules, wanted: WantedSchedules): Promise<void> {
+  async applySchedules(schedules: ScheduleDirectory, wanted: WantedSchedules): Promise<void> {
     if (this.#wasRepeat) return
     for (const [name, { id }] of Object.entries(wanted))
       for (const text of untrackedIdWarning(id ?? undefined, this.topic))
         this.warnings.push(`schedule ${name}: ${text}`)
     if (this.#version > 0) await this.#recordVersion([SCHEDULES])
-    await declareSchedules(schedules, this.#name, wanted, this.#scheduleOwner)
+    const { records } = schedules
+    if (Object.keys(wanted).length > 0 && records.takes(this.topic, this.#channel))
+      await this.#record(withSchedulesInLog)
+    if (hasSchedulesInLog(this.#stored.values) && records.obstacle !== undefined)
+      this.warnings.push(`the schedules are not changed: ${records.obstacle}`)
+    else await declareSchedules(schedules, wanted, this.#scheduleOwner)
   }
 
   /** For a repeat by a running instance. */
-  renewSchedules(schedules: Schedules, wanted: WantedSchedules): Promise<void> {
+  async renewSchedules(schedules: ScheduleDirectory, wanted: WantedSchedules): Promise<void> {
     this.#earlier = this.#stored.values
-    return renewSchedules(schedules, this.#name, wanted, this.#scheduleOwner)
+    if (hasSchedulesInLog(this.#earlier) && schedules.records.obstacle !== undefined) return
+    await renewSchedules(schedules, wanted, this.#scheduleOwner)
   }
 
   get #scheduleOwner(): ScheduleOwner {
     return {
+      topic: this.#name,
+      channel: this.#channel,
       warnings: this.warnings,
       nowMs: () => this.#host.broker.clock.wallMs(),
       declared: () => this.#stored.values,

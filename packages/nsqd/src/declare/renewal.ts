@@ -11,8 +11,8 @@
 
 import type { DeclaredValues } from '@tsq/broker'
 
+import type { ScheduleDirectory } from '../schedules/directory.ts'
 import { ScheduleError } from '../schedules/error.ts'
-import type { Schedules } from '../schedules/schedules.ts'
 import {
   type Dispute,
   disputesIn,
@@ -21,40 +21,40 @@ import {
   namesIn,
   withDispute,
   withFingerprints,
-} from './schedule-record.ts'
+} from '../schedules/declared/values.ts'
 import type { ScheduleOwner, WantedSchedules } from './schedules.ts'
 
 /** More than three of the libraries' intervals between renewals. */
 const CHALLENGE_MS = 35_000
 
 export async function renewSchedules(
-  schedules: Schedules,
-  topic: string,
+  schedules: ScheduleDirectory,
   wanted: WantedSchedules,
   owner: ScheduleOwner,
 ): Promise<void> {
   if (owner.veto() !== undefined) return
+  const { topic } = owner
   for (const [name, { state, sinceMs }] of disputesIn(owner.declared())) {
-    const nowMs = owner.nowMs()
+    let nowMs = owner.nowMs()
     const enter = (next: Dispute['state'], edit = (same: DeclaredValues) => same): Promise<void> =>
       owner.record((declared) => withDispute(edit(declared), name, { state: next, sinceMs: nowMs }))
     if (Object.hasOwn(wanted, name)) {
       if (state === 'challenged') await enter('restored')
       if (state !== 'deleted') continue
       const given = { ...wanted[name], topic }
-      const goal = fingerprintOf(schedules.parse(name, given))
-      const current = fingerprintOf(await schedules.definitionOf(name))
+      const goal = fingerprintOf(schedules.named.parse(name, given))
+      const current = fingerprintOf(await schedules.definitionOf(name, owner))
       // An operator has taken the name since.
       if (current !== undefined && current !== goal) continue
-      await schedules.set({ name, topic }, given, sinceMs)
+      await schedules.set({ name, topic }, given, owner, sinceMs)
       await enter('restored', (declared) => withFingerprints(declared, name, [goal]))
       owner.onChanged(`restored schedule ${name}, which a running instance lists`, false)
     } else if (state === 'restored') {
       await enter('challenged')
     } else if (state === 'challenged' && nowMs - sinceMs > CHALLENGE_MS) {
-      const current = fingerprintOf(await schedules.definitionOf(name))
+      const current = fingerprintOf(await schedules.definitionOf(name, owner))
       if (current !== undefined && isOwned(owner.declared(), name, current)) {
-        await schedules.delete({ name, topic })
+        nowMs = Math.max(nowMs, await schedules.delete({ name, topic }, owner))
         owner.onChanged(`deleted schedule ${name}, which no running instance lists`, false)
       }
       await enter('deleted', (declared) => withFingerprints(declared, name, []))
@@ -67,7 +67,7 @@ export async function renewSchedules(
     const dispute = disputes.get(name)
     if (!names.has(name) || (dispute !== undefined && dispute.state !== 'contested')) continue
     const given = { ...definition, topic }
-    const goal = fingerprintOf(schedules.parse(name, given))
+    const goal = fingerprintOf(schedules.named.parse(name, given))
     if (dispute !== undefined || !isOwned(declared, name, goal))
       await contest(schedules, { name, given, goal, sinceMs: dispute?.sinceMs }, owner)
   }
@@ -84,11 +84,11 @@ interface Contest {
 }
 
 async function contest(
-  schedules: Schedules,
+  schedules: ScheduleDirectory,
   { name, given, goal, sinceMs }: Contest,
   owner: ScheduleOwner,
 ): Promise<void> {
-  const current = fingerprintOf(await schedules.definitionOf(name))
+  const current = fingerprintOf(await schedules.definitionOf(name, owner))
   const nowMs = owner.nowMs()
   // A declaration may have deleted the schedule meanwhile, and that record must stay.
   const stateIn = (all: DeclaredValues) => new Map(disputesIn(all)).get(name)?.state
@@ -108,12 +108,12 @@ async function contest(
     await owner.record((all) => withFingerprints(all, name, [current, goal]))
     let kept = goal
     try {
-      await schedules.set({ name, topic: given.topic }, given)
+      await schedules.set({ name, topic: given.topic }, given, owner)
       owner.onChanged(`changed schedule ${name} to the definition of the running instances`, false)
     } catch (error) {
       if (!(error instanceof ScheduleError)) throw error
       owner.warnings.push(`schedule ${name} is not changed: ${error.message}`)
-      kept = fingerprintOf(await schedules.definitionOf(name)) === goal ? goal : current
+      kept = fingerprintOf(await schedules.definitionOf(name, owner)) === goal ? goal : current
     }
     await owner.record((all) => withFingerprints(end(all), name, [kept]))
   }

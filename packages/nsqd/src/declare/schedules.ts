@@ -7,9 +7,10 @@
 
 import type { DeclaredValues } from '@tsq/broker'
 
+import type { Declarer, ScheduleDirectory } from '../schedules/directory.ts'
 import { doubtsOf } from '../schedules/doubts.ts'
 import { ScheduleError } from '../schedules/error.ts'
-import type { Schedules } from '../schedules/schedules.ts'
+import { MAX_SCHEDULES } from '../schedules/limits.ts'
 import { wildcardWarning } from '../schedules/wildcards.ts'
 import {
   disputesIn,
@@ -18,13 +19,13 @@ import {
   namesIn,
   withDispute,
   withFingerprints,
-} from './schedule-record.ts'
+} from '../schedules/declared/values.ts'
 
 /** For at least this long after a declaration has deleted a schedule, a running instance can restore it. */
 const RESTORABLE_MS = 3_600_000
 
 /** The rest of a declaration. */
-export interface ScheduleOwner {
+export interface ScheduleOwner extends Declarer {
   readonly warnings: string[]
   /** Unix ms. */
   nowMs(): number
@@ -48,51 +49,53 @@ type Goals = ReadonlyMap<string, string | undefined>
  * @throws {ScheduleError}
  */
 export async function checkSchedules(
-  schedules: Schedules,
+  schedules: ScheduleDirectory,
   topic: string,
   wanted: WantedSchedules,
-  declared: DeclaredValues,
 ): Promise<void> {
+  if (Object.keys(wanted).length > MAX_SCHEDULES) {
+    const message = `a declaration can have up to ${MAX_SCHEDULES} schedules. For one for each user or account, call the queue's schedule()`
+    throw new ScheduleError('TOO_MANY_SCHEDULES', message)
+  }
   for (const [name, given] of Object.entries(wanted))
     await schedules.check(name, { ...given, topic })
-  const omitted = namesIn(declared).filter((name) => !Object.hasOwn(wanted, name))
-  await schedules.checkRoom(Object.keys(wanted), omitted)
 }
 
 export async function declareSchedules(
-  schedules: Schedules,
-  topic: string,
+  schedules: ScheduleDirectory,
   wanted: WantedSchedules,
   owner: ScheduleOwner,
 ): Promise<void> {
-  const { warnings } = owner
+  const { topic, warnings } = owner
   const before = owner.declared()
   const goals = new Map<string, string | undefined>()
   const crons = new Map<string, string | undefined>()
   // Deletions come first, so that they make room.
   for (const name of namesIn(before)) goals.set(name, undefined)
   for (const [name, given] of Object.entries(wanted)) {
-    const definition = schedules.parse(name, { ...given, topic })
+    const definition = schedules.named.parse(name, { ...given, topic })
     goals.set(name, fingerprintOf(definition))
     crons.set(name, definition.cron)
     for (const { text } of doubtsOf(definition)) warnings.push(`schedule ${name}: ${text}`)
   }
   if (goals.size === 0) return
+  const names = [...goals.keys()]
+  /** For each schedule that is deleted here, the time up to which it has run. */
+  const endsMs = new Map<string, number>()
 
   /** Returns the names of the schedules that differ from their goals. */
   async function record(): Promise<string[]> {
-    const definitions = await schedules.definitions()
-    const present = new Map(
-      [...goals.keys()].map((one) => [one, fingerprintOf(definitions.get(one))]),
-    )
-    await owner.record((declared) => recorded(declared, present, goals, owner))
-    return [...goals.keys()].filter((name) => present.get(name) !== goals.get(name))
+    const definitions = await schedules.definitions(names, owner)
+    const present = new Map(names.map((name, at) => [name, fingerprintOf(definitions[at])]))
+    await owner.record((declared) => withEnds(recorded(declared, present, goals, owner), endsMs))
+    return names.filter((name) => present.get(name) !== goals.get(name))
   }
 
   const differing = await record()
+  await schedules.gather(names, owner)
   for (const name of differing) {
     // Read again, because an operator may have changed it meanwhile.
-    const current = fingerprintOf(await schedules.definitionOf(name))
+    const current = fingerprintOf(await schedules.definitionOf(name, owner))
     if (current === goals.get(name)) continue
     const veto = owner.veto()
     if (!isOwned(before, name, current)) {
@@ -104,8 +107,8 @@ export async function declareSchedules(
     } else {
       const isWanted = Object.hasOwn(wanted, name)
       try {
-        if (isWanted) await schedules.set({ name, topic }, { ...wanted[name], topic })
-        else await schedules.delete({ name, topic })
+        if (isWanted) await schedules.set({ name, topic }, { ...wanted[name], topic }, owner)
+        else endsMs.set(name, await schedules.delete({ name, topic }, owner))
       } catch (error) {
         // An application must not start as if it had a schedule that does not exist.
         if (current === undefined) throw error
@@ -120,6 +123,17 @@ export async function declareSchedules(
     }
   }
   if (differing.length > 0) await record()
+}
+
+/** A schedule may run between the record of its deletion and the deletion itself. Restoring it must not repeat that run. */
+function withEnds(declared: DeclaredValues, endsMs: ReadonlyMap<string, number>): DeclaredValues {
+  let values = declared
+  for (const [name, { state, sinceMs }] of disputesIn(declared)) {
+    const endMs = endsMs.get(name) ?? 0
+    if (state === 'deleted' && endMs > sinceMs)
+      values = withDispute(values, name, { state, sinceMs: endMs })
+  }
+  return values
 }
 
 /** The declared values with the fingerprints that each schedule has, or is about to get. */

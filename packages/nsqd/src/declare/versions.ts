@@ -3,6 +3,7 @@
 
 import { HOLD_UNTIL } from '@tsq/broker'
 
+import { hasSchedulesInLog, VERSION_IN_LOG } from '../schedules/declared/values.ts'
 import type { Values } from './merge.ts'
 
 /** A declaration lists all its schedules, so they have one version together, under this name. */
@@ -23,7 +24,11 @@ export function isVersioned(name: string): boolean {
 
 /** The highest version that has stated a setting or {@link SCHEDULES}; 0 if none has. */
 export function versionOf(declared: Values, name: string): number {
-  return Number(declared[PREFIX + name] ?? 0)
+  return Number(declared[keyOf(declared, name)] ?? 0)
+}
+
+function keyOf(declared: Values, name: string): string {
+  return name === SCHEDULES && hasSchedulesInLog(declared) ? VERSION_IN_LOG : PREFIX + name
 }
 
 /** The declared values after a version has stated these names. */
@@ -33,7 +38,7 @@ export function withVersion(declared: Values, names: readonly string[], version:
   const raised = names.filter((name) => isVersioned(name) && versionOf(declared, name) < version)
   return {
     ...declared,
-    ...Object.fromEntries(raised.map((name) => [PREFIX + name, version])),
+    ...Object.fromEntries(raised.map((name) => [keyOf(declared, name), version])),
     [HIGHEST]: highest,
     [HIGHEST_BY_NAME]: highest,
   }

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 
-import { Broker, type LogFiles, MemoryFiles } from '@tsq/broker'
+import { Broker, type LogFiles, MemoryFiles, TimeSlicer } from '@tsq/broker'
 import {
   callRoute,
   createLogger,
@@ -112,12 +112,18 @@ export class EmbeddedBroker implements AsyncDisposable {
       heartbeatClock,
       prepareForJob: jobSettingsOn({ broker: this.#broker }),
     })
+    const slicer = new TimeSlicer(this.#broker.clock)
     this.#schedules = new ScheduleService({
       options,
       broker: this.#broker,
       files,
       configured,
       address: () => this.address,
+      ask: async (call) => {
+        const { askOwnSchedules } = await import('../jobs/cluster/own-schedule-calls.ts')
+        const host = { broker: this.#broker, schedules: this.#schedules, slicer }
+        return askOwnSchedules(host, undefined, call)
+      },
       maxSleepMs: clock instanceof MovableClock ? Infinity : undefined,
     })
     if (volume !== undefined) {

@@ -79,6 +79,7 @@ function run(host: JobHost, call: NodeCall): Eventually<NodeAnswer> {
       return pages(host, topic, call)
     case 'schedule':
     case 'unschedule':
+    case 'steer_schedule':
     case 'find_schedule':
     case 'list_schedules':
       return runScheduleCall(host, call)

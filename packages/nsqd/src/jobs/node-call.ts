@@ -16,10 +16,9 @@ import type {
   ListCall,
   PromoteCall,
   ReplaceCall,
-  ScheduleCall,
-  SetScheduleCall,
-  UnscheduleCall,
 } from '@tsq/protocol'
+
+import type { NodeScheduleCall, ScheduleState } from '../schedules/queue/calls.ts'
 
 /** Here `id` is always a publish id. Only the node that serves the caller tries both kinds. */
 export type ByIdCall = FindCall | CancelCall | PromoteCall | NodeEndedCall
@@ -40,23 +39,6 @@ export interface PagesCall extends Omit<ListCall, 'op' | 'after'> {
   /** Message ids. Each log continues after its own. */
   readonly after: readonly string[]
 }
-
-export interface NodeSetCall extends SetScheduleCall {
-  /** False: only changes a schedule that this node has. Otherwise the reply has `has_schedules`. */
-  readonly creates?: boolean | undefined
-  /** The shard of the partition that takes a new schedule. */
-  readonly shard?: number | undefined
-}
-
-export interface NodeUnscheduleCall extends UnscheduleCall {
-  /** The shard of the partition that would take a later schedule with the id. */
-  readonly shard?: number | undefined
-}
-
-export type NodeScheduleCall =
-  | NodeSetCall
-  | NodeUnscheduleCall
-  | Exclude<ScheduleCall, SetScheduleCall | UnscheduleCall>
 
 export type NodeCall =
   | ByIdCall
@@ -87,6 +69,7 @@ export interface NodeAnswer extends JobAnswer {
   readonly keeps_records?: boolean
   /** Whether the node's own log of the topic has, or has had, schedules. */
   readonly has_schedules?: boolean
+  readonly state?: ScheduleState | undefined
   /** For `counts` of one of several nodes: what `records_since` is made of. */
   readonly records?: ResponseBody<'Counts'>['records']
   /** The node's TCP address, and whether it refuses publishes. */
@@ -113,6 +96,7 @@ const CHANGES = new Set([
   'replace',
   'schedule',
   'unschedule',
+  'steer_schedule',
 ])
 
 export function targetOf({ id, message_id: messageId }: Omit<FindCall, 'op'>): KeptId {

@@ -6,7 +6,7 @@ import {
   SETTINGS,
 } from '@tsq/broker'
 
-import { namesIn } from '../declare/schedule-record.ts'
+import { namesIn } from '../schedules/declared/values.ts'
 import { HIGHEST, HIGHEST_BY_NAME, SCHEDULES, withVersion } from '../declare/versions.ts'
 
 /**

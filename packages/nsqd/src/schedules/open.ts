@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 
-import type { Broker, LogFiles } from '@tsq/broker'
+import type { LogFiles } from '@tsq/broker'
 import { type Coordinator, SCHEDULES_SHARD } from '@tsq/cluster'
 import {
   advance,
@@ -17,29 +17,26 @@ import {
 } from '@tsq/cluster/catalog'
 import type { TopicName } from '@tsq/protocol'
 
+import { DeclaredScheduleMigration } from './migrations/declared.ts'
+import { DeclaredRecords, type RecordsContext } from './declared/records.ts'
+import { ScheduleDirectory } from './directory.ts'
 import { ScheduleError } from './error.ts'
 import { FileStore } from './file-store.ts'
-import { localLogs, shardLogs } from './logs.ts'
+import { localLogs, type Logs, shardLogs } from './logs.ts'
 import { Schedules, type SchedulesContext } from './schedules.ts'
 
 /** Other nodes' notifications trigger a read, and this poll covers lost ones. */
 const POLL_MS = 3_000
 const SUBJECT = 'schedules'
 
-export interface OpenContext extends Pick<
-  SchedulesContext,
-  'configured' | 'maxMsgSize' | 'maxSleepMs'
-> {
-  readonly broker: Broker
+export interface OpenContext
+  extends RecordsContext, Pick<SchedulesContext, 'configured' | 'maxMsgSize' | 'maxSleepMs'> {
   readonly files: LogFiles
   readonly folder: string
-  /** This node's HTTP address. */
-  readonly address: () => string
-  readonly signal: AbortSignal
 }
 
 export interface OpenSchedules {
-  readonly schedules: Schedules
+  readonly schedules: ScheduleDirectory
   /** Resolves once nothing more is written to the data path. */
   close(): Promise<void>
 }
@@ -47,18 +44,10 @@ export interface OpenSchedules {
 /** @throws file system errors. */
 export async function openLocal(context: OpenContext): Promise<OpenSchedules> {
   const { broker, configured } = context
-  const { clock, random, logger } = broker
+  const { logger } = broker
   const { store, catalog } = await readFiles(context)
   const logs = localLogs(broker, context.address)
-  const schedules = new Schedules({
-    ...context,
-    clock,
-    random,
-    logger,
-    catalog,
-    logs,
-    isShared: false,
-  })
+  const { schedules, directory, migration } = assemble(context, catalog, logs, false)
   const started = startAfter(context, schedules, async () => {
     await define(context, schedules)
     for (const { name } of unconfigured(catalog, configured)) {
@@ -67,15 +56,20 @@ export async function openLocal(context: OpenContext): Promise<OpenSchedules> {
     }
   })
   await started
+  migration.request()
   for (const name of configured.keys()) {
     logger.info(`SCHEDULE(${name}): runs on this node, and on every other that is configured so`)
   }
-  return { schedules, close: () => schedules.stop().then(() => store.flushed()) }
+  const close = async (): Promise<void> => {
+    await Promise.all([schedules.stop(), migration.stopped()])
+    await store.flushed()
+  }
+  return { schedules: directory, close }
 }
 
 export function openShared(context: OpenContext, coordinator: Coordinator): OpenSchedules {
   const { broker, configured, signal } = context
-  const { clock, random, logger } = broker
+  const { clock, logger } = broker
   const { bus, schedules: bucket } = coordinator.transport
   const store: CatalogStore = {
     async firstFrom(revision) {
@@ -89,15 +83,7 @@ export function openShared(context: OpenContext, coordinator: Coordinator): Open
   const catalog = new Catalog(store, clock, logger, SCHEDULES)
   catalog.onLoss = coordinator.catalog.onLoss
   const logs = shardLogs(broker, coordinator)
-  const schedules = new Schedules({
-    ...context,
-    clock,
-    random,
-    logger,
-    catalog,
-    logs,
-    isShared: true,
-  })
+  const { schedules, directory, migration } = assemble(context, catalog, logs, true)
   // A failure is covered by the next poll, and a run or a request reports its own.
   const refresh = (): Promise<void> => catalog.refresh().catch(() => undefined)
   bus.subscribe(SUBJECT, () => void (signal.aborted || refresh()))
@@ -112,9 +98,32 @@ export function openShared(context: OpenContext, coordinator: Coordinator): Open
     }
   })
   void (async () => {
-    for (;;) await pause(clock, POLL_MS, signal).then(refresh)
+    for (;;) {
+      await pause(clock, POLL_MS, signal).then(refresh)
+      migration.request()
+    }
   })().catch(() => undefined)
-  return { schedules, close: () => schedules.stop() }
+  return { schedules: directory, close: () => schedules.stop() }
+}
+
+function assemble(
+  context: OpenContext,
+  catalog: Catalog<ScheduleEntry>,
+  logs: Logs,
+  isShared: boolean,
+): { schedules: Schedules; directory: ScheduleDirectory; migration: DeclaredScheduleMigration } {
+  const { clock, random, logger } = context.broker
+  const records = new DeclaredRecords(context)
+  const migration = new DeclaredScheduleMigration(context, catalog, records)
+  const isHandedOver = (entry: ScheduleEntry): boolean => {
+    const mustMove = migration.mustMove(entry)
+    if (mustMove) migration.request()
+    return mustMove
+  }
+  const shared = { ...context, clock, random, logger, catalog }
+  const schedules = new Schedules({ ...shared, logs, isShared, isHandedOver })
+  const directory = new ScheduleDirectory({ ...shared, named: schedules, records, migration })
+  return { schedules, directory, migration }
 }
 
 /** Repeats `prepare` until it succeeds, and then starts the schedules. Resolves after the first attempt. */

@@ -24,6 +24,8 @@ export interface RunContext {
   readonly clock: Clock
   readonly random: () => number
   readonly logger: Logger
+  /** Whether a schedule must leave its due times to a record in its queue's log. */
+  readonly isHandedOver?: (entry: ScheduleEntry) => boolean
 }
 
 interface Claim {
@@ -58,6 +60,7 @@ export async function step(context: RunContext, name: string): Promise<boolean> 
   const plan = entry.run ?? planOf(entry, nowMs)
   const access = plan && logs.access(shardOf(logs, entry, plan.dueMs ?? nowMs))
   if (access === undefined) return false
+  if (entry.run === undefined && !plan!.isManual && context.isHandedOver?.(entry)) return false
   if (entry.run === undefined) await runNext(context, name, access)
   else await settle(context, name, access, entry.run, {})
   return catalog.get(name) !== entry

@@ -11,7 +11,7 @@ import type { TopicName } from '@tsq/protocol'
 
 import { checkName, hasSameTiming, parseDefinition } from './definition.ts'
 import { checkUnambiguous, doubtsOf } from './doubts.ts'
-import { MAX_SCHEDULES } from './limits.ts'
+import { MAX_SCHEDULES, STORE_WAIT_MS } from './limits.ts'
 import { ManualRun } from './manual-run.ts'
 import { ScheduleError } from './error.ts'
 import { clockProblem, isAhead } from './plan.ts'
@@ -21,8 +21,6 @@ import { nextTimes, type ScheduleView, viewOf } from './view.ts'
 
 /** How long a request for a manual run waits for its message. */
 const RUN_WAIT_MS = 5_000
-/** How long a read or a change is repeated in a cluster. */
-const STORE_WAIT_MS = 6_000
 const NO_ROOM = `nsqd keeps up to ${MAX_SCHEDULES} named schedules. For one for each user or account, call a queue's schedule()`
 
 /** Changes a copy of an entry, and returns whether to store it. */
@@ -51,7 +49,7 @@ export interface OwnedSchedule {
 }
 
 /**
- * The operations on the schedules of a node or a cluster. Each throws a {@link ScheduleError}, or another error if the store does not
+ * The operations on the named schedules of a node or a cluster. Each throws a {@link ScheduleError}, or another error if the store does not
  * respond; the change may then still take effect.
  */
 export class Schedules {
@@ -88,18 +86,11 @@ export class Schedules {
     return this.#context.catalog.entries.filter(({ definition }) => definition !== undefined)
   }
 
-  /** The current schedules, sorted by name. Each view is made on demand, since that takes up to a millisecond. */
-  async list(name?: string): Promise<(() => ScheduleView)[]> {
-    await this.#refresh()
+  /** The schedules as of the last {@link refresh}, each with its name. */
+  views(only?: string): [name: string, view: () => ScheduleView][] {
     return this.#entries
-      .filter((entry) => name === undefined || entry.name === name)
-      .toSorted((a, b) => (a.name < b.name ? -1 : 1))
-      .map((entry) => () => this.#viewOf(entry))
-  }
-
-  async get(selector: Selector): Promise<ScheduleView> {
-    await this.#refresh()
-    return this.#view(selector)
+      .filter(({ name }) => only === undefined || name === only)
+      .map((entry) => [entry.name, () => this.#viewOf(entry)])
   }
 
   *owned(): Iterable<OwnedSchedule | undefined> {
@@ -129,44 +120,12 @@ export class Schedules {
     return parseDefinition(given, this.#context.maxMsgSize, this.#context.clock.wallMs())
   }
 
-  /** Like {@link parse}, but also refuses an ambiguous definition, as {@link set} would. */
-  async check(name: string, given: Readonly<Record<string, unknown>>): Promise<void> {
-    const definition = this.parse(name, given)
-    if (doubtsOf(definition).some(({ isAmbiguous }) => isAmbiguous))
-      checkUnambiguous(definition, await this.definitionOf(name))
-  }
-
-  /**
-   * Refuses a change that would exceed the limit on schedules.
-   *
-   * @throws {ScheduleError} `TOO_MANY_SCHEDULES`
-   */
-  async checkRoom(added: readonly string[], deleted: readonly string[]): Promise<void> {
-    const before = await this.definitions()
-    const missing = added.filter((name) => !before.has(name))
-    const freed = deleted.filter((name) => before.has(name)).length
-    if (missing.length === 0 || before.size - freed + missing.length <= MAX_SCHEDULES) return
-    const message = `schedule ${missing.at(-1)} cannot be created: ${NO_ROOM}`
-    throw new ScheduleError('TOO_MANY_SCHEDULES', message)
-  }
-
   /** The names of those that publish to a topic and come from no configuration file, as far as this node knows. */
   deletableOf(topic: string): string[] {
     return this.#entries
       .filter(({ definition, isConfigured }) => definition!.topic === topic && !isConfigured)
       .map(({ name }) => name)
       .toSorted()
-  }
-
-  /** The current definitions, by name. */
-  async definitions(): Promise<Map<string, Definition>> {
-    await this.#refresh()
-    return new Map(this.#entries.map(({ name, definition }) => [name, definition!]))
-  }
-
-  async definitionOf(name: string): Promise<Definition | undefined> {
-    await this.#refresh()
-    return this.#context.catalog.get(name)?.definition
   }
 
   /**
@@ -198,6 +157,7 @@ export class Schedules {
   ): Promise<boolean> {
     let isChanged = false
     await this.#update(name, (entry, nowMs) => {
+      checkNotMoving(entry)
       const before = entry.definition
       isChanged = !isDeepStrictEqual(before, definition)
       if (!isChanged && (entry.isConfigured || !isConfigured)) return false
@@ -226,6 +186,7 @@ export class Schedules {
   async setPaused(selector: Selector, isPaused: boolean): Promise<ScheduleView> {
     await this.#update(selector.name, (entry, nowMs) => {
       checkFound(entry, selector)
+      checkNotMoving(entry)
       if (entry.isPaused === isPaused) return false
       entry.isPaused = isPaused
       entry.error = undefined
@@ -241,6 +202,7 @@ export class Schedules {
     const request = new ManualRun()
     const add: Edit = (entry, nowMs) => {
       checkFound(entry, selector)
+      checkNotMoving(entry)
       return request.addTo(entry, nowMs)
     }
     await this.#update(selector.name, add, () => request.failed())
@@ -285,8 +247,9 @@ export class Schedules {
     await this.#update(name, remove, () => (mayBeStored = hasTried))
   }
 
-  #refresh(): Promise<void> {
-    return this.#repeat(() => this.#context.catalog.refresh())
+  /** Reads the other nodes' changes. @param readMore is called afterwards, within the same time limit. */
+  refresh(readMore: () => Promise<void> | undefined): Promise<void> {
+    return this.#repeat(() => this.#context.catalog.refresh().then(readMore))
   }
 
   /** @param onFailure is called after an attempt whose edit may have been stored without a response. */
@@ -324,7 +287,9 @@ export class Schedules {
   }
 
   #viewOf(entry: ScheduleEntry): ScheduleView {
-    return viewOf(entry, this.#context.logs, this.#failureOf(entry))
+    const { logs } = this.#context
+    const ownerAt = (dueMs: number): string | undefined => logs.ownerOf(shardOf(logs, entry, dueMs))
+    return viewOf(entry, ownerAt, this.#failureOf(entry))
   }
 }
 
@@ -334,11 +299,20 @@ function startAt(entry: ScheduleEntry, nowMs: number): void {
   entry.activeMs = Math.min(entry.activeMs, nowMs)
 }
 
-function checkFound(entry: ScheduleEntry | undefined, { name, topic }: Selector): void {
-  const definition = entry?.definition
-  if (definition !== undefined && (topic === undefined || topic === definition.topic)) return
+function checkFound(entry: ScheduleEntry | undefined, selector: Selector): void {
+  const topic = entry?.definition?.topic
+  if (topic === undefined || topic !== (selector.topic ?? topic)) throw notFound(selector)
+}
+
+export function notFound({ name, topic }: Selector): ScheduleError {
   const scope = topic === undefined ? '' : ` for topic ${topic}`
-  throw new ScheduleError('SCHEDULE_NOT_FOUND', `there is no schedule ${name}${scope}`)
+  return new ScheduleError('SCHEDULE_NOT_FOUND', `there is no schedule ${name}${scope}`)
+}
+
+function checkNotMoving({ name, moving }: ScheduleEntry): void {
+  if (moving === undefined) return
+  const message = `schedule ${name} is moving into its queue's log: repeat the request`
+  throw new ScheduleError('SCHEDULE_CONFLICT', message)
 }
 
 function inFile(name: string): ScheduleError {

@@ -6,9 +6,10 @@ import type { Definition } from '@tsq/cluster/catalog'
 import { withTimeout } from '@tsq/daemon'
 
 import type { NsqdOptions } from '../options/options.ts'
+import { declaredIn } from './declared/names.ts'
+import type { ScheduleDirectory } from './directory.ts'
 import type { OpenContext, OpenSchedules } from './open.ts'
 import type { FailingQueue, QueueSchedules } from './queue/queue-schedules.ts'
-import type { Schedules } from './schedules.ts'
 
 /** Well below the time after which a run counts as missed. */
 const MAX_SLEEP_MS = 15_000
@@ -24,6 +25,7 @@ export interface ServiceContext {
   readonly configured: Configured
   readonly address: () => string
   readonly replication?: Replication | undefined
+  readonly ask: OpenContext['ask']
   /** For a clock whose timers follow its wall time. */
   readonly maxSleepMs?: number | undefined
 }
@@ -45,15 +47,15 @@ export class ScheduleService {
   #queues: QueueSchedules | undefined
   #loadingQueues: Promise<QueueSchedules> | undefined
 
-  constructor({ options, replication, maxSleepMs = MAX_SLEEP_MS, ...context }: ServiceContext) {
+  constructor({ options, maxSleepMs = MAX_SLEEP_MS, ...context }: ServiceContext) {
     const folder = path.join(options.dataPath, SCHEDULES_FOLDER)
     const { signal } = this.#stopping
     this.#context = { ...context, folder, signal, maxSleepMs, maxMsgSize: options.maxMsgSize }
-    this.#replication = replication
+    this.#replication = context.replication
   }
 
   /** Undefined until they are open. */
-  get current(): Schedules | undefined {
+  get current(): ScheduleDirectory | undefined {
     return this.#opened?.schedules
   }
 
@@ -88,7 +90,11 @@ export class ScheduleService {
     const hasSome = broker.list().some(({ own }) => own.schedules !== undefined)
     if (hasSome || this.#replication !== undefined) await this.ofQueues()
     if (this.#replication === undefined) {
-      if (configured.size > 0 || files.list(folder).length > 0) await this.open()
+      const isDeclared = broker
+        .list()
+        .flatMap(declaredIn)
+        .some(({ names }) => names.size > 0)
+      if (configured.size > 0 || isDeclared || files.list(folder).length > 0) await this.open()
       return
     }
     await this.#loadShared(this.#replication)
@@ -110,7 +116,7 @@ export class ScheduleService {
   }
 
   /** @throws if they are not available now. */
-  async open(): Promise<Schedules> {
+  async open(): Promise<ScheduleDirectory> {
     if (this.#replication !== undefined) await this.#loadShared(this.#replication)
     this.#stopping.signal.throwIfAborted()
     if (this.#opened !== undefined) return this.#opened.schedules

@@ -4,8 +4,6 @@ import { formatDuration } from '@tsq/protocol'
 
 import { timetableOf } from './definition.ts'
 import { doubtsOf } from './doubts.ts'
-import type { Logs } from './logs.ts'
-import { shardOf } from './run.ts'
 import { dueTimes } from './timetable.ts'
 
 const NEXT_COUNT = 5
@@ -15,16 +13,19 @@ export type ScheduleView = ResponseBody<'Schedule'>
 
 const iso = (ms: number): string => new Date(ms).toISOString()
 
-/** @param failure of the last step on this node. */
+/**
+ * @param ownerAt the address of the node that publishes a due time.
+ * @param failure of the last step.
+ */
 export function viewOf(
   entry: ScheduleEntry,
-  logs: Logs,
+  ownerAt: (dueMs: number) => string | undefined,
   failure: string | undefined,
 ): ScheduleView {
   const { definition, afterMs, lastDueMs, skipped, overlaps } = entry
   const { topic, body, key, cron, zone, everyMs, missed, maxMissed } = definition!
   const next = nextTimes(entry, NEXT_COUNT)
-  const address = logs.ownerOf(shardOf(logs, entry, next[0] ?? afterMs))
+  const address = ownerAt(next[0] ?? afterMs)
   const warnings = doubtsOf(definition!).map(({ text }) => text)
   return {
     name: entry.name,
@@ -42,7 +43,7 @@ export function viewOf(
     every: everyMs === undefined ? undefined : formatDuration(everyMs),
     missed,
     max_missed: maxMissed,
-    paused: entry.isPaused,
+    paused: entry.moving?.isPaused ?? entry.isPaused,
     configured: entry.isConfigured,
     owner: address ?? null,
     next: next.map(iso),
@@ -54,6 +55,13 @@ export function viewOf(
     error: failure ?? entry.error ?? null,
     warnings: warnings.length > 0 ? warnings : undefined,
   }
+}
+
+/** For a declared schedule whose record cannot be read now. */
+export function unknownView(name: string, topic: string, { message }: Error): ScheduleView {
+  const progress = { next: [], last: null, runs: 0, requested: 0, skipped: null }
+  const error = `its definition and state are unknown: ${message}`
+  return { name, topic, paused: false, configured: false, owner: null, ...progress, error }
 }
 
 /** Empty while the schedule is paused, or if this node does not know its zone, which the runner reports. */

@@ -134,7 +134,7 @@ test('a schedule is restored with its progress and its pending messages', async 
   } as const
   await cluster.timeline.pass(1_000)
   await cluster.timeline.wait(
-    cluster.listening[0]!.schedules!.schedules.define({ name: 'tick' }, definition, false),
+    cluster.listening[0]!.schedules!.schedules.named.define({ name: 'tick' }, definition, false),
   )
   await cluster.timeline.pass(45_000)
   const { file, report } = await backUp(cluster)

@@ -31,8 +31,10 @@ test('they become headers, and a message with the id holds the schedule back unt
     await call(nsqd.httpAddress, 'POST', `/message/cancel?topic=t&publish_id=${query}`)
     assert.equal((await admin.runSchedule('s')).runs, runs)
   }
+  const { intake } = nsqd.broker.find('t')!
+  const before = intake.duplicateCount
   await call(nsqd.httpAddress, 'POST', `/pub?topic=t&id=${query}&skip_if_taken=true`, 'a duplicate')
-  assert.equal(nsqd.broker.find('t')!.intake.duplicateCount, 1)
+  assert.equal(intake.duplicateCount, before + 1)
 })
 
 test('invalid values are refused, and an id without effect gets a warning', async (t) => {

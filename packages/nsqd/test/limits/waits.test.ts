@@ -40,7 +40,10 @@ test('a read or a change of schedules waits 6 s for NATS', async () => {
   const { signal } = new AbortController()
   const catalog = { refresh: never, update: never }
   const schedules = new Schedules({ isShared: true, clock, signal, catalog } as never)
-  for (const call of [() => schedules.list(), () => schedules.setPaused({ name: 's' }, true)]) {
+  for (const call of [
+    () => schedules.refresh(() => undefined),
+    () => schedules.setPaused({ name: 's' }, true),
+  ]) {
     const ended = endsAfter<unknown>(6_000, (ms) => clock.advance(ms), call())
     await assert.rejects(ended, /^Error: no response in time/)
   }

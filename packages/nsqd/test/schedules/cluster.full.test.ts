@@ -13,6 +13,7 @@ import { parseDefinition } from '../../src/schedules/definition.ts'
 import { ScheduleService } from '../../src/schedules/service.ts'
 import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
 import { leaderOf } from '../cluster/support.ts'
+import { NO_SCHEDULE_CALLS } from '../support/schedule-calls.ts'
 import { collect, schedulesOf, startWithSchedules } from './simulation/scenario.ts'
 
 const JOB = { name: 'job' }
@@ -60,7 +61,7 @@ test('a request that precedes the start of the schedules is served', async () =>
   const { broker, files, replication } = cluster.nodes[0]!
   const options = { dataPath: '/data', maxMsgSize: 100 }
   const context = { options, broker, files, replication, configured: new Map(), address: () => '' }
-  const schedules = await new ScheduleService(context).open()
+  const schedules = await new ScheduleService({ ...context, ask: NO_SCHEDULE_CALLS }).open()
   assert.deepEqual(await cluster.timeline.wait(schedules.list()), [])
 })
 
@@ -102,7 +103,7 @@ for (const lost of ['read', 'write', 'response'] as const) {
     if (lost === 'read') {
       assert.equal((await despiteLoss(() => schedules.list())).length, 1)
       assert.equal((await despiteLoss(() => schedules.get(JOB))).name, 'job')
-      assert.equal((await despiteLoss(() => schedules.definitions())).size, 1)
+      assert.equal((await despiteLoss(() => schedules.definitionOf('job')))?.everyMs, 3_600_000_000)
     }
     assert.ok((await despiteLoss(() => schedules.setPaused(JOB, true))).paused)
     // The owner polls every 3 s, so it runs some of these before the repetition and some after it.
@@ -208,6 +209,7 @@ test("a node's own schedules move to the cluster when it starts to replicate", a
     files,
     configured: new Map(),
     address: () => '',
+    ask: NO_SCHEDULE_CALLS,
   })
   const setting = (await alone.open()).set(JOB, GIVEN)
   await cluster.timeline.until(() => (clock.run(), false), 1_000)

@@ -15,8 +15,9 @@ import { FaultyFiles, MemoryBroker, noSpace } from '@tsq/broker/testing'
 import { emptyDisk, HARSHEST_CUT } from '@tsq/cluster/testing'
 
 import { parseDefinition } from '../../src/schedules/definition.ts'
-import type { Schedules } from '../../src/schedules/schedules.ts'
+import type { ScheduleDirectory } from '../../src/schedules/directory.ts'
 import { ScheduleService } from '../../src/schedules/service.ts'
+import { NO_SCHEDULE_CALLS } from '../support/schedule-calls.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -36,7 +37,7 @@ class Node {
   onCall = (): void => undefined
   /** Called before every callback of the clock, such as the end of a sync. */
   onStep = (): void => undefined
-  schedules!: Schedules
+  schedules!: ScheduleDirectory
   readonly #service: ScheduleService
 
   static async start(disk = emptyDisk(), wallMs = START_MS, options: NodeOptions = {}) {
@@ -71,6 +72,7 @@ class Node {
       files,
       configured: new Map(given ? [['job', given]] : []),
       address: () => 'here',
+      ask: NO_SCHEDULE_CALLS,
       maxSleepMs: HOUR_MS,
     })
   }

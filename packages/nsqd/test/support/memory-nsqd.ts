@@ -1,8 +1,16 @@
-import { Broker, type Clock, MemoryFiles, SILENT_LOGGER, writeNanoseconds } from '@tsq/broker'
+import {
+  Broker,
+  type Clock,
+  MemoryFiles,
+  SILENT_LOGGER,
+  TimeSlicer,
+  writeNanoseconds,
+} from '@tsq/broker'
 import { callRoute, createLogger, type HttpResponse, type Route, withDefaults } from '@tsq/daemon'
 
 import { embeddedRoutes } from '../../src/embedded/admin-api.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../src/options/options.ts'
+import { askOwnSchedules } from '../../src/jobs/cluster/own-schedule-calls.ts'
 import { Watchers } from '../../src/jobs/watching/watchers.ts'
 import { ScheduleService } from '../../src/schedules/service.ts'
 import { type Sessions, sessionsFor } from '../../src/session/sessions.ts'
@@ -66,11 +74,20 @@ export class MemoryNsqd {
     const { broker, sessions } = this.#process!
     const options = this.#options
     const context = { options, broker, files: this.#files, configured: new Map(), address: String }
+    const schedules: ScheduleService = new ScheduleService({
+      ...context,
+      ask: (call) =>
+        askOwnSchedules(
+          { broker, schedules, slicer: new TimeSlicer(broker.clock) },
+          undefined,
+          call,
+        ),
+    })
     const routes = (this.#process!.routes ??= embeddedRoutes(
       broker,
       options,
       sessions,
-      new ScheduleService(context),
+      schedules,
       new Watchers(broker.clock),
       DATA_PATH,
       new Date(0),

@@ -10,6 +10,7 @@ import { openLocal, type OpenSchedules } from '../../src/schedules/open.ts'
 import { QueueSchedules } from '../../src/schedules/queue/queue-schedules.ts'
 import { type Sessions, sessionsFor } from '../../src/session/sessions.ts'
 import type { Transport } from '../../src/session/transport.ts'
+import { ownScheduleCalls } from './schedule-calls.ts'
 
 /** The counterpart of `SimulatedNode` without replication: one process, from its start to its end. */
 export class PlainNode {
@@ -63,6 +64,7 @@ export class PlainNode {
       configured: new Map(),
       signal: this.#stopping.signal,
       address: () => this.name,
+      ask: ownScheduleCalls(this),
       maxMsgSize: this.#options.maxMsgSize,
       maxSleepMs: 15_000,
     })

@@ -69,7 +69,7 @@ export const set = defineVerb({
 const columns: readonly Column<ScheduleView>[] = [
   { name: 'ID', of: ({ id }) => id, isText: true },
   { name: 'WHEN', of: ({ definition }) => timingOf(definition), isText: true },
-  { name: 'NEXT', of: (one) => timeOf(one, one.next) ?? 'never', isText: true },
+  { name: 'NEXT', of: nextOf, isText: true },
 ]
 
 export const list = defineVerb({
@@ -162,11 +162,15 @@ function timeOf({ definition }: ScheduleView, ms: number | undefined): string | 
   return ms === undefined ? undefined : inZone(ms, definition.zone)
 }
 
+function nextOf(schedule: ScheduleView): string {
+  return timeOf(schedule, schedule.next) ?? (schedule.paused ? 'paused' : 'never')
+}
+
 function detailsOf(schedule: ScheduleView): string[] {
   const { definition } = schedule
   const { missed, max_missed: maxMissed } = definition
   const rows = {
-    schedule: schedule.id,
+    schedule: `${schedule.id}${schedule.declared ? ' (declared by an application)' : ''}`,
     body: definition.body,
     key: definition.key,
     'job id': definition.id,
@@ -181,7 +185,7 @@ function detailsOf(schedule: ScheduleView): string[] {
     skipped:
       schedule.skipped &&
       `${counted(schedule.skipped, 'time')}, while an earlier job was pending or after an outage`,
-    next: timeOf(schedule, schedule.next) ?? 'never',
+    next: nextOf(schedule),
   }
   return Object.entries(rows).flatMap(([label, value]) =>
     value === undefined ? [] : `${label.padEnd(10)}${value}`,

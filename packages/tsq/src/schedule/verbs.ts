@@ -160,7 +160,8 @@ function acting(
 }
 
 function timingOf({ cron, zone, every }: Schedule): string {
-  return cron === undefined ? `every ${every}` : `${cron} (${zone})`
+  if (cron !== undefined) return `${cron} (${zone})`
+  return every === undefined ? 'unknown' : `every ${every}`
 }
 
 function locationOf({ replicated, owner }: Schedule): string {

@@ -66,7 +66,11 @@ test('every method of Queue works', async (t) => {
   assert.ok(await queue.recordsSince())
   assert.equal(await queue.schedule('s', { every: '1d', data: 'ok' }), 'added')
   assert.equal((await queue.findSchedule('s'))!.id, 's')
-  assert.equal((await queue.listSchedules()).total, 1)
+  const listed = (await queue.listSchedules()).schedules
+  assert.deepEqual(
+    Object.fromEntries(listed.map(({ id, declared }) => [id.split('.').at(-1), declared])),
+    { daily: true, s: false },
+  )
   assert.equal(await queue.unschedule('s'), 'removed')
   await queue.close()
   const untried = methods.filter(([, mock]) => mock.callCount() === 0).map(([name]) => name)

@@ -23,7 +23,7 @@ _FIELD_NAMES = {"job_name": "name", "max_attempts": "attempts"}
 @explained({})
 @dataclass(frozen=True)
 class FoundSchedule:
-    """A schedule that `Queue.schedule` has stored."""
+    """A schedule of a queue."""
 
     id: str
     schedule: Schedule
@@ -34,6 +34,10 @@ class FoundSchedule:
     """The last due time that has made a job."""
     skipped: int
     """Counts the due times at which its job was pending, and the outages that have cost runs."""
+    declared: bool = False
+    """Whether it comes from `schedules=`. Its id then begins with the queue's name and a dot."""
+    paused: bool = False
+    """Whether an operator has paused it."""
 
 
 @explained({})
@@ -93,4 +97,5 @@ def _read(view: Json) -> FoundSchedule:
         data = None  # Another client's body is not JSON.
     known = {name: fields[name] for name in fields.keys() & Schedule.__dataclass_fields__.keys()}
     times = time_of(view.get("next")), time_of(view.get("last"))
-    return FoundSchedule(view["id"], Schedule(data, **known), *times, view.get("skipped", 0))
+    state = view.get("skipped", 0), view.get("declared", False), view.get("paused", False)
+    return FoundSchedule(view["id"], Schedule(data, **known), *times, *state)

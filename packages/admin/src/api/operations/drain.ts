@@ -143,6 +143,8 @@ async function plan(
   others: readonly NodeState[],
 ): Promise<{ moves: Move[]; leftBehind: string[] }> {
   const moves: Move[] = []
+  // These go last. A queue's declared schedules are among the node's, and have left its log by then.
+  const ofQueues: Move[] = []
   const leftBehind: string[] = []
   for (const topic of topics) {
     const name = topic.topic_name
@@ -162,7 +164,7 @@ async function plan(
     if (!isShared && !isImplied && elsewhere.length === 0)
       moves.push({ what: `topic ${name}`, run: (to) => copyTopic(operation, node, to, topic) })
     if (!isShared && topic.schedule_count !== undefined)
-      moves.push(scheduleMove(operation, node, name, others))
+      ofQueues.push(scheduleMove(operation, node, name, others))
     const all = await holdingsOf(operation, node, topic)
     // A node that is listed for the topic keeps its own channels, pauses and settings.
     const isOnlyHere = (has: (other: TopicSnapshot) => boolean): boolean =>
@@ -212,7 +214,7 @@ async function plan(
       )
     }
   }
-  return { moves, leftBehind }
+  return { moves: [...moves, ...ofQueues], leftBehind }
 }
 
 /** A queue's schedules go to a node that has the queue, and best to one that has some already. */

@@ -74,6 +74,8 @@ export interface ScheduleEntry {
   refusedRequests?: readonly number[] | undefined
   /** Why the last run failed. */
   error?: string | undefined
+  /** Set, with its former state, while it is paused for its move into a queue's log. */
+  moving?: { readonly isPaused: boolean } | undefined
 }
 
 const topic = json.string as json.Codec<TopicName>
@@ -105,6 +107,8 @@ const RUN = json.object<Run>({
   term: ['term', json.number],
 })
 
+const MOVING = json.object<{ readonly isPaused: boolean }>({ isPaused: ['isPaused', json.boolean] })
+
 export const SCHEDULES: EntryKind<ScheduleEntry> = {
   noun: 'schedule',
   format: FORMAT,
@@ -126,6 +130,7 @@ export const SCHEDULES: EntryKind<ScheduleEntry> = {
     overlaps: ['overlaps', json.optional(json.pair(json.number, json.number))],
     refusedRequests: ['refusedRequests', json.optional(json.array(json.number))],
     error: ['error', json.optional(json.string)],
+    moving: ['moving', json.optional(MOVING)],
   }),
   empty: (name) => ({
     format: FORMAT,
@@ -145,6 +150,7 @@ export const SCHEDULES: EntryKind<ScheduleEntry> = {
     overlaps: undefined,
     refusedRequests: undefined,
     error: undefined,
+    moving: undefined,
   }),
 }
 

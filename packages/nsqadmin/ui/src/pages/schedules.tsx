@@ -55,7 +55,8 @@ const COLUMNS: readonly Column<ScheduleRow>[] = [
   {
     id: 'when',
     label: 'When',
-    cell: ({ cron, zone, every }) => (cron === undefined ? `every ${every}` : `${cron} (${zone})`),
+    cell: ({ cron, zone, every }) =>
+      cron === undefined ? every && `every ${every}` : `${cron} (${zone})`,
   },
   {
     id: 'next',

@@ -1,4 +1,4 @@
-// A queue's dead jobs, records and named schedules are stored outside its topic. They are deleted with the
+// A queue's dead jobs, records and any named schedules are stored outside its topic. They are deleted with the
 // queue, or a new queue of the same name would find them. See docs/dev/changes.md#deleting-a-queue.
 
 import type { ResponseBody } from '@tsq/admin/responses'
@@ -7,7 +7,8 @@ import { protectorIn } from '@tsq/cluster'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
-import { namesIn } from '../../declare/schedule-record.ts'
+import { namesIn } from '../../schedules/declared/values.ts'
+import { declaredIds } from '../../schedules/declared/names.ts'
 import { ScheduleError } from '../../schedules/error.ts'
 import type { AdminHost } from '../params.ts'
 import { readersOf } from '../spec/parameter.ts'
@@ -83,14 +84,15 @@ export class QueueDeletion {
     }
   }
 
-  /** The named schedules that end with the queue. Those of a configuration file cannot be deleted. */
+  /** The named and the declared schedules that end with the queue. Those of a configuration file cannot be deleted. */
   get #schedules(): string[] {
     const { schedules, replication } = this.#nsqd
     // The queue goes on elsewhere, and the cluster's schedules with it.
     if (replication !== undefined && !this.#isShared && this.#staysElsewhere) return []
     const { current } = schedules ?? {}
     if (current === undefined) return replication === undefined ? [] : [...this.#declaredSchedules]
-    const names = current.deletableOf(this.#topic.name)
+    const named = current.named.deletableOf(this.#topic.name)
+    const names = [...declaredIds(this.#topic).union(new Set(named))].toSorted()
     if (this.#channel === undefined) return names
     return names.filter((name) => this.#declaredSchedules.includes(name))
   }
@@ -138,7 +140,10 @@ export class QueueDeletion {
   async #deleteSchedule(name: string): Promise<void> {
     const { schedules, replication } = this.#nsqd
     try {
-      await (await schedules!.open()).delete({ name, topic: this.#topic.name })
+      const directory = await schedules!.open()
+      // The records go with their topic, even if its log has no leader now.
+      const store = this.#channel === undefined ? directory.named : directory
+      await store.delete({ name, topic: this.#topic.name })
     } catch (error) {
       // Another node has had the same request.
       if (error instanceof ScheduleError && error.code === 'SCHEDULE_NOT_FOUND') return

@@ -1,10 +1,11 @@
-import { decodeDeclared, type Steps, type TimeSlicer } from '@tsq/broker'
+import type { Steps, TimeSlicer } from '@tsq/broker'
 import { bodyText, HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import { namesIn } from '../../declare/schedule-record.ts'
+import { declaredIn } from '../../schedules/declared/names.ts'
+import type { ScheduleDirectory } from '../../schedules/directory.ts'
 import { ScheduleError } from '../../schedules/error.ts'
 import { unreadFieldWarnings } from '../../schedules/headers.ts'
-import type { Schedules, Selector } from '../../schedules/schedules.ts'
+import type { Selector } from '../../schedules/schedules.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import type { ScheduleView } from '../../schedules/view.ts'
 import { checkScheduleKey } from '../../schedules/unused-key.ts'
@@ -41,7 +42,7 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
   function route(
     method: Route['method'],
     path: string,
-    handle: (schedules: Schedules, request: HttpRequest) => Promise<object | void>,
+    handle: (schedules: ScheduleDirectory, request: HttpRequest) => Promise<object | void>,
   ): Route {
     return {
       method,
@@ -61,7 +62,7 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
     method: 'GET' | 'POST',
     path: string,
     params: typeof showing,
-    handle: (schedules: Schedules, selector: Selector) => Promise<object | void>,
+    handle: (schedules: ScheduleDirectory, selector: Selector) => Promise<object | void>,
   ): Route {
     return route(method, path, (schedules, request) => {
       const selector = { name: params.name(request), topic: params.topic(request) }
@@ -72,16 +73,14 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
 
   function action(
     name: 'pause' | 'unpause' | 'run' | 'delete',
-    handle: (schedules: Schedules, selector: Selector) => Promise<object | void>,
+    handle: (schedules: ScheduleDirectory, selector: Selector) => Promise<object | void>,
   ): Route {
     return onSchedule('POST', `/schedule/${name}`, paramsOf(`POST /schedule/${name}`), handle)
   }
 
   function withOrigin(view: ScheduleView): ScheduleView {
     const topic = host.broker.find(view.topic)
-    const isDeclared = [...(topic?.channels.keys() ?? [])].some((channel) =>
-      namesIn(decodeDeclared(topic!.settings.declaredFor(channel))).includes(view.name),
-    )
+    const isDeclared = topic && declaredIn(topic).some(({ names }) => names.has(view.name))
     return isDeclared ? { ...view, declared: true } : view
   }
 
@@ -127,7 +126,7 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
     action('pause', (schedules, selector) => schedules.setPaused(selector, true)),
     action('unpause', (schedules, selector) => schedules.setPaused(selector, false)),
     action('run', (schedules, selector) => schedules.run(selector)),
-    action('delete', (schedules, selector) => schedules.delete(selector)),
+    action('delete', async (schedules, selector) => void (await schedules.delete(selector))),
   ]
 }
 

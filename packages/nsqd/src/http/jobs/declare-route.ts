@@ -1,7 +1,6 @@
 import { REQUIRED, SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
 import type { ResponseBody } from '@tsq/admin/responses'
 import {
-  decodeDeclared,
   HOLD_UNTIL,
   holdEndOf,
   maxDeferMs,
@@ -116,8 +115,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   // Before anything is changed. A repeat creates no schedule.
   const isKnown = host.broker.find(topic) !== undefined && declaration.checkRepeat(repeat)
   if (schedules !== undefined && !isKnown && !isRenewal) {
-    const declared = decodeDeclared(host.broker.find(topic)?.settings.declaredFor(channel))
-    await checkSchedules(schedules, topic, fields.schedules!, declared)
+    await checkSchedules(schedules, topic, fields.schedules!)
     if (!takesKeysIn({ ...defaults, ...settings }))
       for (const [name, given] of Object.entries(fields.schedules!))
         await checkScheduleKey(host, topic, name, given)

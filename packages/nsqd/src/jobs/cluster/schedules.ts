@@ -2,23 +2,16 @@
 // only one log takes new ones, so two calls cannot create one schedule twice. See docs/dev/schedules.md#where-a-schedule-is.
 
 import { coversAlone } from '@tsq/cluster'
-import type { ScheduleCall } from '@tsq/protocol'
 
-import {
-  isAnswer,
-  type NodeCall,
-  type NodeReply,
-  type NodeScheduleCall,
-  refused,
-  unknown,
-} from '../node-call.ts'
+import type { NodeScheduleCall } from '../../schedules/queue/calls.ts'
+import { isAnswer, type NodeCall, type NodeReply, refused, unknown } from '../node-call.ts'
 import { mergePages } from '../operations/schedules.ts'
 import type { Node, Nodes } from './nodes.ts'
 import { askAll, Survey } from './survey.ts'
 
 const NO_LEADER = "the queue's first partition has no leader"
 
-export async function askAboutSchedules(nodes: Nodes, call: ScheduleCall): Promise<NodeReply> {
+export async function askAboutSchedules(nodes: Nodes, call: NodeScheduleCall): Promise<NodeReply> {
   const first = nodes.firstPartition()
   const leader = first?.leader
   const toFirst: NodeScheduleCall =
@@ -32,7 +25,10 @@ export async function askAboutSchedules(nodes: Nodes, call: ScheduleCall): Promi
   const { answers, answerers } = survey
   const found = answers.find(({ outcome }) => outcome !== 'absent')
   // A removal and a list need every log.
-  if (found !== undefined && (call.op === 'schedule' || call.op === 'find_schedule')) return found
+  if (found !== undefined && call.op !== 'unschedule' && call.op !== 'list_schedules') {
+    const copies = answers.reduce((sum, { state }) => sum + (state?.copies ?? 0), 0)
+    return found.state === undefined ? found : { ...found, state: { ...found.state, copies } }
+  }
   const failure = await survey.failure()
   if (failure !== undefined) return failure
   if (call.op === 'list_schedules') {

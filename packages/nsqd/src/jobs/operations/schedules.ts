@@ -16,18 +16,27 @@ import type {
   ScheduleView,
 } from '@tsq/protocol'
 
+import { isDeclaredId } from '../../schedules/declared/names.ts'
 import { ScheduleError } from '../../schedules/error.ts'
 import { ADOPTED_SCHEDULES } from '../../schedules/limits.ts'
+import type {
+  NodeScheduleCall,
+  NodeSetCall,
+  NodeUnscheduleCall,
+  SteerScheduleCall,
+} from '../../schedules/queue/calls.ts'
 import type { QueueSchedules } from '../../schedules/queue/queue-schedules.ts'
 import { unusedKeyError } from '../../schedules/unused-key.ts'
 import { CallError, queueOf } from '../call-error.ts'
 import { confirmed } from '../confirming.ts'
 import { andThen, type Eventually } from '../eventually.ts'
 import type { JobHost } from '../host.ts'
-import type { NodeAnswer, NodeScheduleCall, NodeSetCall, NodeUnscheduleCall } from '../node-call.ts'
+import type { NodeAnswer } from '../node-call.ts'
 import { checkTracked } from './replace.ts'
 
 const DEFAULT_PAGE = 100
+
+export type ScheduleCallHost = Pick<JobHost, 'broker' | 'slicer' | 'schedules' | 'replication'>
 
 interface Held {
   readonly part: TopicPart
@@ -42,7 +51,10 @@ interface Change {
   readonly unchanged?: TopicPart | undefined
 }
 
-export function runScheduleCall(host: JobHost, call: NodeScheduleCall): Eventually<NodeAnswer> {
+export function runScheduleCall(
+  host: ScheduleCallHost,
+  call: NodeScheduleCall,
+): Eventually<NodeAnswer> {
   return andThen(host.schedules.ofQueues(), (schedules) => {
     // The topic may have been deleted or reopened during a wait.
     const topic = queueOf(host, call.topic, call.channel)
@@ -50,17 +62,21 @@ export function runScheduleCall(host: JobHost, call: NodeScheduleCall): Eventual
     if (call.op === 'find_schedule') {
       const held = holderOf(topic, call.id)
       if (held === undefined) return absent()
-      return { ...answer('unchanged', 'found'), schedule: schedules.view(held.stored) }
+      const { part, stored: saved } = held
+      const found = { ...answer('unchanged', 'found'), schedule: viewIn(topic, schedules, saved) }
+      if (call.declared !== true) return found
+      const copies = topic.parts.filter((one) => one.schedules?.has(call.id)).length
+      return { ...found, state: { saved, failure: schedules.failureOf(part, saved), copies } }
     }
     const busy = schedules.whenIdle(topic)
     if (busy !== undefined) return busy.then(() => runScheduleCall(host, call))
+    if (call.op === 'steer_schedule') return steer(host, schedules, topic, call)
     let change: Change
     try {
       change =
         call.op === 'schedule' ? set(host, schedules, topic, call) : remove(host, topic, call)
     } catch (error) {
-      if (!(error instanceof ScheduleError)) throw error
-      throw new CallError(error.code === 'INVALID_SCHEDULE' ? 400 : 409, error.code, error.message)
+      throw refusalOf(error)
     }
     const confirmations = topic.parts.flatMap((part) => part.schedules?.confirm() ?? [])
     if (confirmations.length === 0) return conclude(call, change)
@@ -68,6 +84,44 @@ export function runScheduleCall(host: JobHost, call: NodeScheduleCall): Eventual
       conclude(call, change),
     )
   })
+}
+
+async function steer(
+  { broker }: ScheduleCallHost,
+  schedules: QueueSchedules,
+  topic: Topic,
+  { id, action, token }: SteerScheduleCall,
+): Promise<NodeAnswer> {
+  const held = holderOf(topic, id)
+  if (held === undefined) return absent()
+  const { part, stored } = held
+  checkWritable(topic, part)
+  if (action !== 'run') schedules.setPaused(part, stored, action === 'pause')
+  const work =
+    action === 'run' ? schedules.runNow(topic, part, stored, token!) : part.schedules!.confirm()
+  await confirmed(
+    broker.clock,
+    topic,
+    work.catch((error: unknown) => Promise.reject(refusalOf(error))),
+  )
+  return answer('done', 'found')
+}
+
+function refusalOf(error: unknown): unknown {
+  if (!(error instanceof ScheduleError)) return error
+  return new CallError(error.code === 'INVALID_SCHEDULE' ? 400 : 409, error.code, error.message)
+}
+
+/** Changing a declared schedule needs the permission to declare, and the next declaration would contradict the call. */
+function checkUndeclared(topic: Topic, { id, declared }: ChangeCall): void {
+  if (declared !== undefined || !isDeclaredId(topic, id)) return
+  const message = `schedule ${id} is declared with its queue: change the queue's option schedules, or use "tsq schedule"`
+  throw new ScheduleError('INVALID_SCHEDULE', message)
+}
+
+function viewIn(topic: Topic, schedules: QueueSchedules, stored: StoredSchedule): ScheduleView {
+  const view = schedules.view(stored)
+  return isDeclaredId(topic, stored.id) ? { ...view, declared: true } : view
 }
 
 /** The records on which the answer rests must be durable by now, or a receipt could outlast them. */
@@ -79,15 +133,23 @@ function conclude(call: ChangeCall, { reply, unchanged }: Change): NodeAnswer {
   return reply
 }
 
-function set(host: JobHost, schedules: QueueSchedules, topic: Topic, call: NodeSetCall): Change {
-  checkTracked(topic)
-  const definition = schedules.parse(call)
+function set(
+  host: ScheduleCallHost,
+  schedules: QueueSchedules,
+  topic: Topic,
+  call: NodeSetCall,
+): Change {
+  const { declared, saved } = call
+  if (declared === undefined) checkTracked(topic)
+  checkUndeclared(topic, call)
+  const definition = declared ?? schedules.parse(call)
   const repeated = repeatedIn(topic, call)
   if (repeated !== undefined) return { reply: repeated }
   if (topic.parts.some((part) => hasSeen(part, call)))
     return { reply: answer('unchanged', 'unchanged') }
   // A schedule with progress is only moving from another node.
-  if (definition.key !== undefined && call.next === undefined && !topic.settings.takesKeys)
+  const isChecked = call.next !== undefined || declared !== undefined
+  if (definition.key !== undefined && !isChecked && !topic.settings.takesKeys)
     throw unusedKeyError(topic.name, call.id)
   const held = holderOf(topic, call.id)
   if (held === undefined && call.creates === false)
@@ -96,6 +158,11 @@ function set(host: JobHost, schedules: QueueSchedules, topic: Topic, call: NodeS
   if (part === undefined)
     throw new CallError(503, 'INCOMPLETE', "the leader of the queue's first partition is changing")
   checkWritable(topic, part)
+  if (saved !== undefined) {
+    if (held !== undefined) return { reply: answer('unchanged', 'unchanged'), unchanged: part }
+    schedules.insert(part, saved, tokenOf(call))
+    return { reply: answer('done', 'added') }
+  }
   const { result, warnings } = schedules.set(part, call, definition, held?.stored, tokenOf(call))
   const outcome = result === 'unchanged' ? result : 'done'
   return {
@@ -105,7 +172,8 @@ function set(host: JobHost, schedules: QueueSchedules, topic: Topic, call: NodeS
 }
 
 /** Nodes that were separate before they formed a cluster may each have brought a schedule with the id. */
-function remove(host: JobHost, topic: Topic, call: NodeUnscheduleCall): Change {
+function remove(host: ScheduleCallHost, topic: Topic, call: NodeUnscheduleCall): Change {
+  checkUndeclared(topic, call)
   const home = homeOf(host, topic, call)
   const repeated = repeatedIn(topic, call)
   if (repeated !== undefined) return { reply: repeated, unchanged: home }
@@ -113,23 +181,26 @@ function remove(host: JobHost, topic: Topic, call: NodeUnscheduleCall): Change {
     (part) => part.schedules?.has(call.id) === true && !hasSeen(part, call),
   )
   for (const part of holders) checkWritable(topic, part)
+  const saved = call.declared && holderOf(topic, call.id)?.stored
   for (const { schedules } of holders) schedules!.remove(call.id, callKeyOf(tokenOf(call)))
-  return { reply: holders.length === 0 ? absent() : answer('done', 'removed'), unchanged: home }
+  if (holders.length === 0) return { reply: absent(), unchanged: home }
+  const state = saved && { saved, copies: holders.length }
+  return { reply: { ...answer('done', 'removed'), state }, unchanged: home }
 }
 
 function* list(
   schedules: QueueSchedules,
-  { parts }: Topic,
+  topic: Topic,
   call: ListSchedulesCall,
 ): Steps<NodeAnswer> {
   const { prefix = '', after = '', limit = DEFAULT_PAGE } = call
   const pages: SchedulePageView[] = []
-  for (const log of parts.flatMap((part) => part.schedules ?? [])) {
+  for (const log of topic.parts.flatMap((part) => part.schedules ?? [])) {
     const ids = log.list(prefix, after, limit + 1)
     const views: ScheduleView[] = []
     for (const id of ids.slice(0, limit)) {
       const stored = log.find(id)
-      if (stored !== undefined) views.push(schedules.view(stored))
+      if (stored !== undefined) views.push(viewIn(topic, schedules, stored))
       yield
     }
     pages.push({
@@ -167,7 +238,11 @@ function holderOf({ parts }: Topic, id: string): Held | undefined {
 }
 
 /** The log that takes a new schedule: the first partition, or else the node's own log. Undefined if another node has it. */
-function homeOf(host: JobHost, topic: Topic, { shard }: ChangeCall): TopicPart | undefined {
+function homeOf(
+  host: ScheduleCallHost,
+  topic: Topic,
+  { shard }: ChangeCall,
+): TopicPart | undefined {
   if (topic.router === undefined && shard === undefined) return topic.own
   const part = host.replication?.coordinator?.shards.led.get(shard ?? -1)?.find(topic.name)
   return part !== undefined && topic.parts.includes(part) ? part : undefined

@@ -16,7 +16,14 @@ import { withHeaders } from '@tsq/protocol'
 import { bodyOf } from '../definition.ts'
 import { headersOf } from '../headers.ts'
 import { planDue } from '../plan.ts'
-import { definitionOf, dueTimesOf, givenTextOf, type QueueDefinition, wakeMsOf } from './stored.ts'
+import {
+  definitionOf,
+  dueTimesOf,
+  type QueueDefinition,
+  wakeMsOf,
+  withRun,
+  withTally,
+} from './stored.ts'
 
 /** The limits of one batch of runs, after which other clients get their turn. */
 const BATCH = { runs: 512, bytes: 1024 * 1024, ms: 4 }
@@ -145,8 +152,7 @@ export class LogRunner {
           log.wakeAt(id, Infinity)
           continue
         }
-        if (run !== undefined)
-          log.run(run.after, run.nextMs, (proof) => jobOf(run, { [RUN_HEADER]: proof }))
+        if (run !== undefined) this.#runHere(run)
         hasAdvanced = true
         if (this.#failure?.id === id) this.#failure = undefined
       } catch (error) {
@@ -156,6 +162,13 @@ export class LogRunner {
     this.#save()
     if (forwarded.length === 0) return hasAdvanced && this.#commit()
     return this.#awaitForwarded(publisher!, forwarded).then((hasRun) => hasRun || hasAdvanced)
+  }
+
+  #runHere(run: Run): void {
+    const { definition, after, nextMs } = run
+    const jobWith = (proof: string): Buffer =>
+      jobOf(definition, after.afterMs, { [RUN_HEADER]: proof })
+    if (!this.#log.run(afterJob(run), nextMs, jobWith)) this.#log.advance(afterOverlap(run), nextMs)
   }
 
   /** Returns false if the write has failed. Its runs are then due again. */
@@ -175,19 +188,25 @@ export class LogRunner {
     const log = this.#log
     const stored = log.find(id)
     if (stored === undefined) return undefined
-    const definition = definitionOf(stored)
-    const timetable = dueTimesOf(definition)
+    const before = definitionOf(stored)
+    const timetable = dueTimesOf(before)
     const firstMs = timetable(stored.afterMs)
     if (firstMs > nowMs) {
       log.wakeAt(id, firstMs)
       return undefined
     }
-    const { dueMs, skipped } = planDue(definition, firstMs, 0, nowMs, timetable)
+    const { dueMs, skipped } = planDue(before, firstMs, 0, nowMs, timetable)
     const afterMs = dueMs ?? skipped![1]
     const nextMs = timetable(afterMs)
-    const wakeMs = wakeMsOf(definition, nextMs, nowMs)
-    const isPaid = afterMs >= (definition.owed?.untilMs ?? Infinity)
-    const text = isPaid ? givenTextOf(definition) : stored.definition
+    const wakeMs = wakeMsOf(before, nextMs, nowMs)
+    const isPaid = afterMs >= (before.owed?.untilMs ?? Infinity)
+    let definition = isPaid ? { ...before, owed: undefined } : before
+    if (skipped !== undefined)
+      definition = withTally(definition, ({ outages }) => ({
+        outages: outages + 1,
+        missed: skipped,
+      }))
+    const text = definition === before ? stored.definition : JSON.stringify(definition)
     const skips = stored.skipped + (skipped === undefined ? 0 : 1)
     const after = { ...stored, definition: text, afterMs, wakeMs, skipped: skips }
     if (dueMs !== undefined) return { after, definition, nextMs }
@@ -197,13 +216,13 @@ export class LogRunner {
 
   async #awaitForwarded(publisher: Publisher, forwarded: readonly Forwarded[]): Promise<boolean> {
     let hasRun = false
-    for (const { after, definition, nextMs, from } of forwarded) {
+    for (const run of forwarded) {
+      const { after, definition, nextMs, from } = run
       try {
         await whenStored(publisher.intake, from, from + 1)
         // A duplicate of an id that nsqd has made up is this run's own job, from before a failover.
         const isSkipped = definition.id !== undefined && publisher.receiptOf(from) === undefined
-        const progress = isSkipped ? { skipped: after.skipped + 1 } : { lastMs: after.afterMs }
-        this.#log.advance({ ...after, ...progress }, nextMs)
+        this.#log.advance(isSkipped ? afterOverlap(run) : afterJob(run), nextMs)
         hasRun = true
         if (this.#failure?.id === after.id) this.#failure = undefined
       } catch (error) {
@@ -244,7 +263,7 @@ function hasPartition({ router, settings }: Topic, { id }: QueueDefinition): boo
 /** The token lets the job's partition recognize a run that the schedule's next leader repeats. */
 function forward(publisher: Publisher, run: Run): Forwarded {
   const { id, afterMs } = run.after
-  const job = jobOf(run, {
+  const job = jobOf(run.definition, afterMs, {
     '##once': String(afterMs),
     ...(run.definition.id === undefined && { '##id': `${id}@${new Date(afterMs).toISOString()}` }),
   })
@@ -252,6 +271,28 @@ function forward(publisher: Publisher, run: Run): Forwarded {
   return { ...run, from }
 }
 
-function jobOf({ definition, after }: Run, headers: Readonly<Record<string, string>>): Buffer {
-  return withHeaders(headersOf(definition, headers)!, bodyOf(definition, after.afterMs))
+export function jobOf(
+  definition: QueueDefinition,
+  dueMs: number,
+  headers: Readonly<Record<string, string>>,
+): Buffer {
+  return withHeaders(headersOf(definition, headers)!, bodyOf(definition, dueMs))
+}
+
+function afterJob(run: Run): StoredSchedule {
+  const lastMs = run.after.afterMs
+  return { ...run.after, lastMs, definition: textOf(withRun(run.definition, lastMs), run) }
+}
+
+/** For a due time whose id is pending. */
+function afterOverlap(run: Run): StoredSchedule {
+  const { afterMs, skipped } = run.after
+  const counted = withTally(run.definition, ({ overlaps }) => ({
+    overlaps: [(overlaps?.[0] ?? 0) + 1, afterMs],
+  }))
+  return { ...run.after, skipped: skipped + 1, definition: textOf(counted, run) }
+}
+
+function textOf(definition: QueueDefinition, run: Run): string {
+  return definition === run.definition ? run.after.definition : JSON.stringify(definition)
 }

@@ -27,6 +27,7 @@ import { FlowMonitor } from '../../../src/flow/monitor.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { type OpenSchedules, openShared } from '../../../src/schedules/open.ts'
 import { QueueSchedules } from '../../../src/schedules/queue/queue-schedules.ts'
+import { ownScheduleCalls } from '../../support/schedule-calls.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
 import { whyKeyIsUnused } from '../../../src/session/unused-keys.ts'
 import type { Transport } from '../../../src/session/transport.ts'
@@ -215,9 +216,10 @@ export class SimulatedNode {
     const { signal } = this.#schedulesEnd
     const limits = { maxMsgSize: OPTIONS.maxMsgSize, maxSleepMs: 15_000 }
     const context = { ...limits, broker, files, folder, configured, signal, address: () => name }
+    const calls = { replication: this.replication, ask: ownScheduleCalls(this) }
     this.queueSchedules = new QueueSchedules(context)
     this.replication.whenOpen((coordinator) => {
-      if (!this.isStopping) this.schedules = openShared(context, coordinator)
+      if (!this.isStopping) this.schedules = openShared({ ...context, ...calls }, coordinator)
     })
   }
 

@@ -3,7 +3,7 @@
 import type { ChannelName } from '@tsq/protocol'
 
 import { ScheduleError } from '../../../src/schedules/error.ts'
-import type { Schedules } from '../../../src/schedules/schedules.ts'
+import type { ScheduleDirectory } from '../../../src/schedules/directory.ts'
 import type { Action } from '../../cluster/simulation/actions/action.ts'
 import { FAULTS } from '../../cluster/simulation/actions/faults.ts'
 import { drain, stop } from '../../cluster/simulation/actions/handovers.ts'
@@ -81,7 +81,7 @@ export async function startWithSchedules(seed: number): Promise<SimulatedCluster
   return cluster
 }
 
-export const schedulesOf = (node: SimulatedNode): Schedules => node.schedules!.schedules
+export const schedulesOf = (node: SimulatedNode): ScheduleDirectory => node.schedules!.schedules
 
 /** Consumes a topic on every node. Returns the message ids of each due time, and adds to them. */
 export function collect(cluster: SimulatedCluster, topic: string): Map<number, Set<string>> {

@@ -17,14 +17,22 @@ const MAX_DATA_LENGTH = 200
 const timeText = (ms: number | undefined): string => (ms === undefined ? '–' : formatDate(ms))
 
 const COLUMNS: readonly Column<ScheduleView>[] = [
-  { id: 'id', label: 'Schedule', cell: ({ id }) => id },
+  {
+    id: 'id',
+    label: 'Schedule',
+    cell: ({ id, declared }) => (declared ? <Link to="/schedules">{id}</Link> : id),
+  },
   {
     id: 'when',
     label: 'When',
     cell: ({ definition: { cron, zone, every } }) =>
       cron === undefined ? `every ${every}` : `${cron} (${zone})`,
   },
-  { id: 'next', label: 'Next job', cell: ({ next }) => timeText(next) },
+  {
+    id: 'next',
+    label: 'Next job',
+    cell: ({ next, paused }) => (paused ? 'paused' : timeText(next)),
+  },
   { id: 'last', label: 'Last job', cell: ({ last }) => timeText(last) },
   { id: 'name', label: 'Job name', cell: ({ definition }) => definition.job_name },
   {
@@ -59,8 +67,8 @@ export function QueueSchedules({ topic }: { readonly topic: string }) {
             <p role="status">{plural(total, 'schedule')}.</p>
             {schedules.length === 0 ? (
               <Notice>
-                These are the schedules of <code>queue.schedule()</code>. Those of the option{' '}
-                <code>schedules</code> are on the page <Link to="/schedules">Schedules</Link>.
+                A queue gets schedules from its option <code>schedules</code>, and from{' '}
+                <code>queue.schedule()</code>.
               </Notice>
             ) : (
               <Table

@@ -8,9 +8,9 @@ import { withDefaults } from '@tsq/daemon'
 import { Random, SEED } from '@tsq/testing'
 import { Timeline } from '@tsq/testing/simulation'
 
-import { nsqdOptions, nsqdRules } from '../../src/options/options.ts'
-import { PlainNode } from '../support/plain-node.ts'
-import { SimulatedApi } from '../support/simulated-api.ts'
+import { nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
+import { PlainNode } from '../../support/plain-node.ts'
+import { SimulatedApi } from '../../support/simulated-api.ts'
 
 const OPTIONS = withDefaults(nsqdOptions, { dataPath: '/data', nodeId: 1 }, nsqdRules)
 const OLD = { cleanup: { every: '24h', body: 'cleanup' } }

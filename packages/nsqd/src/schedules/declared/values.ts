@@ -10,7 +10,17 @@ const FINGERPRINTS = 'schedule:'
 const DISPUTE = 'disputed:'
 const SEPARATOR = ' '
 
-/** See `renewal.ts`. */
+/** The version of named schedules. See `declare/versions.ts`. */
+const VERSION = 'version:schedules'
+/**
+ * As the {@link VERSION}, this marks a channel whose schedules are records in its queue's log. A node of an earlier
+ * release then changes none of them. It would otherwise create each again, as a named schedule.
+ */
+const IN_LOG = 'Infinity'
+/** The version of such a channel's schedules. */
+export const VERSION_IN_LOG = 'version:schedules_in_log'
+
+/** See `declare/renewal.ts`. */
 export interface Dispute {
   readonly state: 'deleted' | 'restored' | 'challenged' | 'contested'
   /** Unix ms. */
@@ -20,6 +30,15 @@ export interface Dispute {
 /** The names of the schedules that the channel has declared. */
 export function namesIn(declared: DeclaredValues): string[] {
   return entriesIn(declared, FINGERPRINTS).map(([name]) => name)
+}
+
+export function hasSchedulesInLog(declared: DeclaredValues): boolean {
+  return declared[VERSION] === IN_LOG
+}
+
+export function withSchedulesInLog(declared: DeclaredValues): DeclaredValues {
+  if (hasSchedulesInLog(declared)) return declared
+  return { ...declared, [VERSION_IN_LOG]: declared[VERSION] ?? 0, [VERSION]: IN_LOG }
 }
 
 export function disputesIn(declared: DeclaredValues): [name: string, dispute: Dispute][] {
