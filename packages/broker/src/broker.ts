@@ -91,6 +91,7 @@ export class Broker implements TopicHost {
   catalog: CatalogHooks | undefined
   /** Called when a log of a topic has got its `schedules`, or has been opened with them. */
   onSchedules: ((topic: Topic) => void) | undefined
+  onSubscribed: TopicHost['onSubscribed']
   /** Opens the route on which one holder's leases reach the logs that other nodes serve. */
   leaseRoute:
     | ((topic: Topic, channel: Channel, sender: HoldingSender) => LeaseRoute | undefined)

@@ -88,13 +88,13 @@ export function changingSettings(
   }
 }
 
-/** Empty unless the change gives the topic another partition count. */
+/** Empty unless the change gives the topic another count of several partitions. */
 export async function previewCount(
   admin: Admin,
   topic: string,
   change: PlainTimes<SettingsChange>,
 ): Promise<CountEffects> {
-  if (!(Number(change['partitions']) > 0)) return {}
+  if (!(Number(change['partitions']) > 1)) return {}
   const current = await unlessRefused(admin.topicSettings(topic))
   const texts = Object.entries(change).map(
     ([name, value]) => [name.replaceAll('-', '_'), value?.toString()] as const,

@@ -95,10 +95,4 @@ export interface TopicRouter {
     from: Position | undefined,
     isOfTool?: boolean,
   ): Promise<void> | undefined
-  /**
-   * Tells the router that a consumer has subscribed to a channel.
-   *
-   * @param from where the channel begins, if the subscription has created it.
-   */
-  subscribed(name: ChannelName, from: Position | undefined): void
 }

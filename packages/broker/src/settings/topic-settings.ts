@@ -232,6 +232,10 @@ export class TopicSettings {
     return { setBy: layer.isDeclared === true ? 'application' : 'operator', scope }
   }
 
+  overridesOf(channel: ChannelName): SettingOverrides {
+    return this.#ownOf(channel)
+  }
+
   /** The channel's declared values, as they are stored. */
   declaredFor(channel: ChannelName): RawValue | undefined {
     return this.#ownOf(channel)[DECLARED]

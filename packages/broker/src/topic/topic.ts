@@ -6,7 +6,7 @@ import { Channel } from '../channel/channel.ts'
 import type { ChannelContext } from '../channel/host.ts'
 import type { DeadLimits } from '../settings/dead-limits.ts'
 import type { BacklogUse } from '../history/first-backlog.ts'
-import type { ResolvedPosition } from '../history/positions.ts'
+import type { Position, ResolvedPosition } from '../history/positions.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Intake } from '../publishing/intake.ts'
 import { addTopicStats, PublishFailure, type TopicStats } from '../log/outcomes.ts'
@@ -27,6 +27,8 @@ export interface TopicHost extends PartHost {
   settingsChanged(topic: Topic): void
   channelCreated(topic: Topic, channel: Channel): void
   channelDeleted(topic: Topic, channel: Channel): void
+  /** See {@link Topic.subscribed}. Set while the node is part of a cluster. */
+  readonly onSubscribed?: ((topic: Topic, channel: Channel, from?: Position) => void) | undefined
   readonly replicated: ReplicationState
 }
 
@@ -407,6 +409,15 @@ export class Topic implements PartSet, PartOwner, Publisher {
       if (part !== this.own) joinChannel(channel, part, start, use)
     })
     return channel
+  }
+
+  /**
+   * Call when a consumer has subscribed, so that it also gets the messages of logs on other nodes.
+   *
+   * @param from where the channel begins, if the subscription has created it.
+   */
+  subscribed(channel: Channel, from: Position | undefined): void {
+    this.#host.onSubscribed?.(this, channel, from)
   }
 
   openChannel(log: ChannelLog, context: ChannelContext): void {

@@ -11,6 +11,7 @@ import {
   POLLING_WORKER,
   type Topic,
   totalInFlight,
+  isDeadLetterTopic,
 } from '@tsq/broker'
 import { formatToken } from '@tsq/protocol'
 
@@ -201,7 +202,7 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
 
   get mayBeInTransit(): boolean {
     const { topic, channel } = this.#context
-    return topic.router !== undefined || topic.stats().depth + channel.stats().depth > 0
+    return mayBeFetched(topic) || topic.stats().depth + channel.stats().depth > 0
   }
 
   end(wait: Wait): void {
@@ -213,7 +214,7 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
     this.#waits.delete(wait)
     if (this.#closing === wait) this.#closing = undefined
     this.#seenMs = clock.now()
-    if (wait.batch.leases.length > 0 && this.#context.topic.router !== undefined)
+    if (wait.batch.leases.length > 0 && mayBeFetched(this.#context.topic))
       this.leasedFor(this.msgTimeoutMs)
     alarms.drop(wait)
     this.#context.onWaiting(-1)
@@ -366,4 +367,9 @@ function randomHolderId({ random }: Broker): string {
       .toString(16)
       .padStart(8, '0')
   return half() + half()
+}
+
+/** Whether messages may come from logs on other nodes. */
+function mayBeFetched({ name, router, isReplicated }: Topic): boolean {
+  return router !== undefined || (isReplicated && isDeadLetterTopic(name))
 }

@@ -170,7 +170,7 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
     if (this.size >= MAX_CONSUMERS) this.#closeOldestIdle()
     this.#byKey.set(key, consumer)
     this.#byId.set(id, consumer)
-    topic.router?.subscribed(channel.name, isNew ? from : undefined)
+    topic.subscribed(channel, isNew ? from : undefined)
     return consumer
   }
 

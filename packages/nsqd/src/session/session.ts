@@ -522,7 +522,7 @@ export class Session
     this.subscriber.join(channel, sharesLeases(this.options), (sender) =>
       this.#host.leaseRoute?.(topic, channel, sender),
     )
-    topic.router?.subscribed(channelName, isNew ? from : undefined)
+    topic.subscribed(channel, isNew ? from : undefined)
     this.state = 'subscribed'
     if (this.#phase === 'open') this.#phase = 'subscribing'
     return {

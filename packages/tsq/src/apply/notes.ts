@@ -27,7 +27,7 @@ export async function pauseNotes(
   for (const change of changes.filter(repartitions)) {
     const topic = running.get(change.topic)!
     const isFirst = topic.partitions === undefined
-    const keepsKeys = isFirst && Number(settingsOf(change)['partitions']) <= 1
+    const keepsKeys = Number(settingsOf(change)['partitions']) <= 1
     const obstacle = keepsKeys ? undefined : await obstacleToResize(cluster, topic)
     const failure = isFirst ? 'will fail, and leave at most one partition' : 'will fail'
     const effect =

@@ -26,7 +26,7 @@ export async function repartition(
   const { partitions = null } = settingsOf(change)
   const running = await cluster.topic(topic)
   if (running?.partitions !== undefined) {
-    const obstacle = await obstacleToResize(cluster, running)
+    const obstacle = Number(partitions) > 1 ? await obstacleToResize(cluster, running) : undefined
     if (obstacle !== undefined) return obstacle
   } else if (running !== undefined && keepsOrder && Number(partitions) > 0) {
     // Setting the first count only warns if it breaks the order. Growing takes one partition instead,
@@ -59,7 +59,7 @@ function hasBacklog({ depth, channels }: TopicSummary): boolean {
   return depth > 0 || channels.some((one) => one.depth + one.inFlight + one.deferred > 0)
 }
 
-/** A new count pauses publishes until the ordered channels are empty. Says why that would be in vain, if so. */
+/** A new count above one pauses publishes until the ordered channels are empty. Says why that would be in vain, if so. */
 export async function obstacleToResize(
   cluster: RunningCluster,
   { name: topic, channels }: TopicSummary,

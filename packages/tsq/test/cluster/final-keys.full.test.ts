@@ -138,7 +138,6 @@ test('a topology file sets, fixes and corrects the keys', async (t) => {
   assert.equal(code, 0, text)
   assert.match(text, /With 3 partitions, order_by=json:\/id/)
   await expectFailure(world, apply('order_by = "json:/customer"'), /partitions = 1 first/)
-  await world.must('channel empty orders billing')
   await world.must(apply('partitions = 1\norder_by = "json:/customer"'))
   assert.deepEqual(await shown(), ['1', 'json:/customer'])
 })

@@ -133,10 +133,6 @@ export class Routing implements RouterHost {
     return creating
   }
 
-  subscribed(topic: TopicName, channel: ChannelName, from: Position | undefined): void {
-    this.#components.remote.relay.subscribed(topic, channel, from)
-  }
-
   leads(shard: number): boolean {
     return this.#components.shards.led.get(shard)?.takesPublishes === true
   }

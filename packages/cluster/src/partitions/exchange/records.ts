@@ -7,6 +7,8 @@ import type { ConsumerSummary, LeaseHolder, RequeueKind } from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
+import type { Settings } from '../catalog/changes.ts'
+import { SETTINGS } from '../peers/messages.ts'
 import {
   HOLDER,
   LEASE_CALL,
@@ -39,10 +41,12 @@ export interface Source {
 export interface Watch extends ConsumerSummary, Source {
   readonly topic: string
   readonly channel: ChannelName
-  /** Where an ephemeral channel begins. */
+  /** Where the channel begins, if the watch creates it. */
   readonly from: string | undefined
   /** If `from` is a message id: when the message was published. */
   readonly fromMs?: number | undefined
+  /** The overrides of an ephemeral channel, which the catalog lacks. */
+  readonly settings?: Settings | undefined
 }
 
 export interface Offer {
@@ -160,6 +164,7 @@ const WATCH = json.object<Watch>({
   log: ['log', json.optional(json.number)],
   from: ['from', json.optional(json.string)],
   fromMs: ['fromMs', json.optional(json.number)],
+  settings: ['settings', json.optional(SETTINGS)],
   count,
   hasRoom: ['hasRoom', json.boolean],
   isWorking: ['isWorking', json.boolean],

@@ -60,7 +60,6 @@ export interface RouterHost {
     from?: Position,
     isOfTool?: boolean,
   ): Promise<void> | undefined
-  subscribed(topic: TopicName, channel: ChannelName, from: Position | undefined): void
   warn(topic: TopicName, text: string): void
   onDefect(error: unknown): void
 }
@@ -268,10 +267,6 @@ export class Router implements TopicRouter, Routes {
   ): Promise<void> | undefined {
     if (isEphemeralName(name)) return undefined
     return this.#host.ensureChannel(this.name, name, from, isOfTool)
-  }
-
-  subscribed(name: ChannelName, from: Position | undefined): void {
-    this.#host.subscribed(this.name, name, from)
   }
 
   onDefect(error: unknown): void {

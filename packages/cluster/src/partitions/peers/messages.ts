@@ -25,7 +25,7 @@ export interface SyncRequest {
 
 export const NO_LOG = 'no log'
 
-const SETTINGS: json.Codec<Settings> = {
+export const SETTINGS: json.Codec<Settings> = {
   encode: (values) => values,
   decode: (values) => values as Settings,
 }

@@ -1,7 +1,13 @@
-import type { Channel, Position, Subscriber, Topic } from '@tsq/broker'
-import type { ChannelName, TopicName } from '@tsq/protocol'
+import {
+  type Channel,
+  isDeadLetterTopic,
+  originOf,
+  type Position,
+  type Subscriber,
+  type Topic,
+} from '@tsq/broker'
 
-import { allPartitions } from '../catalog/entry.ts'
+import { allPartitions, type Layout } from '../catalog/entry.ts'
 import { takesRequests } from '../peers/peers.ts'
 import { type RelayContext, type RemoteLog, RemotePartition } from './remote-partition.ts'
 
@@ -13,7 +19,9 @@ export class Relay {
   readonly #context: RelayContext
   readonly #byWatch = new Map<number, RemotePartition>()
   readonly #byChannel = new WeakMap<Channel, Set<RemotePartition>>()
-  /** The position at which each ephemeral channel began. */
+  /** The dead-letter topics with consumers here. They have no layout of their own. */
+  readonly #deadTopics = new Set<Topic>()
+  /** The position at which each channel began that the catalog does not have. */
   readonly #starts = new WeakMap<Channel, Position>()
   /** For each gapless subscriber, the {@link #servingTerms} when it subscribed. */
   readonly #terms = new WeakMap<Subscriber, ReadonlySet<string>>()
@@ -27,11 +35,12 @@ export class Relay {
     return this.#byWatch.get(watch)
   }
 
-  subscribed(topicName: TopicName, name: ChannelName, from: Position | undefined): void {
-    const topic = this.#context.broker.find(topicName)!
-    const channel = topic.channels.get(name)!
-    this.#context.shards.prioritize(topicName, 'consumer')
-    if (from !== undefined && channel.isEphemeral) this.#starts.set(channel, from)
+  subscribed(topic: Topic, channel: Channel, from: Position | undefined): void {
+    const isDead = isDeadLetterTopic(topic.name)
+    if (isDead) this.#deadTopics.add(topic)
+    else if (topic.router === undefined) return
+    this.#context.shards.prioritize(topic.name, 'consumer')
+    if (from !== undefined && (channel.isEphemeral || isDead)) this.#starts.set(channel, from)
     for (const one of gaplessOf(channel))
       if (!this.#terms.has(one)) this.#terms.set(one, new Set(this.#servingTerms(topic)))
     for (const partition of this.#partitionsOf(topic, [channel])) partition.setWatching(true)
@@ -39,11 +48,10 @@ export class Relay {
 
   /** Updates the watches after a change of the leaders, the catalog or the consumers. */
   update(): void {
-    const { broker, catalog } = this.#context
     const wanted = new Set<RemotePartition>()
-    for (const { name, layout } of catalog.entries) {
-      const topic = layout && broker.find(name)
-      if (topic === undefined || !hasSubscribers(topic)) continue
+    for (const topic of this.#deadTopics)
+      if (topic.isExiting || !hasSubscribers(topic)) this.#deadTopics.delete(topic)
+    for (const topic of this.#consumedTopics()) {
       this.#closeAtGaps(topic)
       const consumed = [...topic.channels.values()].filter((one) => one.subscribers.length > 0)
       for (const partition of this.#partitionsOf(topic, consumed)) wanted.add(partition)
@@ -55,6 +63,23 @@ export class Relay {
       this.#byWatch.delete(partition.watch)
       this.#byChannel.get(partition.watched.channel)!.delete(partition)
     }
+  }
+
+  /** The topics in shards that have consumers here. */
+  #consumedTopics(): Topic[] {
+    const { broker, catalog } = this.#context
+    const topics = [...this.#deadTopics].filter((one) => this.#layoutOf(one) !== undefined)
+    for (const { name, layout } of catalog.entries) {
+      const topic = layout && broker.find(name)
+      if (topic !== undefined && hasSubscribers(topic)) topics.push(topic)
+    }
+    return topics
+  }
+
+  /** A dead letter is in the shard of its message. */
+  #layoutOf({ name }: Topic): Layout | undefined {
+    const { broker, catalog } = this.#context
+    return catalog.get(originOf(broker, name)?.name ?? name)?.layout
   }
 
   /**
@@ -70,9 +95,9 @@ export class Relay {
   }
 
   /** `shard/term` of each partition that has a serving leader. */
-  #servingTerms({ name }: Topic): string[] {
-    const { catalog, peers } = this.#context
-    return allPartitions(catalog.get(name)?.layout).flatMap(({ shard }) => {
+  #servingTerms(topic: Topic): string[] {
+    const { peers } = this.#context
+    return allPartitions(this.#layoutOf(topic)).flatMap(({ shard }) => {
       const leader = peers.leaderOf(shard)
       return leader !== undefined && takesRequests(leader) ? `${shard}/${leader.term}` : []
     })
@@ -80,11 +105,7 @@ export class Relay {
 
   /** Disconnects the consumers of partitioned topics, so that they connect to another node. */
   closeConsumers(): void {
-    const { broker, catalog } = this.#context
-    const topics = catalog.entries.flatMap(
-      ({ name, layout }) => (layout && broker.find(name)) ?? [],
-    )
-    const channels = topics.flatMap((topic) => [...topic.channels.values()])
+    const channels = this.#consumedTopics().flatMap((topic) => [...topic.channels.values()])
     for (const consumer of channels.flatMap(({ subscribers }) => subscribers)) {
       // Only a plain consumer needs this flag, because a holder's leases outlast its connection
       // anyway.
@@ -101,8 +122,8 @@ export class Relay {
   }
 
   #logsOf(topic: Topic): RemoteLog[] {
-    const { catalog, peers } = this.#context
-    const layout = catalog.get(topic.name)?.layout
+    const { peers } = this.#context
+    const layout = this.#layoutOf(topic)
     if (layout === undefined) return []
     const earlier = peers.others.flatMap(({ id, earlierLogs = [] }) =>
       earlierLogs.map((log) => ({ node: id, log })),

@@ -41,6 +41,8 @@ export class RemoteDelivery {
       nextSubscriberId: () => FIRST_SUBSCRIBER_ID - (subscribers++ % SUBSCRIBER_IDS),
     }
     this.relay = new Relay(this.#context)
+    context.broker.onSubscribed = (topic, channel, from) =>
+      this.relay.subscribed(topic, channel, from)
     context.broker.leaseRoute = (topic, channel, sender) => holders.leasesOf(topic, channel, sender)
     context.requests.handle('relay', async (_, batch) => this.#receive(batch))
     context.signal.addEventListener('abort', () => this.#stopServing())

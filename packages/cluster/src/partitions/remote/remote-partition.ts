@@ -103,6 +103,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
       log,
       from,
       fromMs,
+      settings: channel.isEphemeral ? topic.settings.overridesOf(channel.name) : undefined,
       ...consumers,
     })
     if (isWatching) return

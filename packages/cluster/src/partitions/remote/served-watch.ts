@@ -1,18 +1,25 @@
 // Hot: runs for every fetch and every response from another node.
 
+import { isDeepStrictEqual } from 'node:util'
+
 import {
   type Channel,
   type ConsumerSummary,
   doAll,
   FINISH,
+  isDeadLetterTopic,
   parsePosition,
+  PublishFailure,
   resolvePosition,
+  SettingsError,
+  sourceOfDeadLetters,
   type Topic,
   type TopicPart,
   TOUCH,
 } from '@tsq/broker'
 import { isEphemeralName, MESSAGE_ID_BYTES, readSequence } from '@tsq/protocol'
 
+import { allowedIn, type Settings } from '../catalog/changes.ts'
 import { FormerDeliveries } from './former-deliveries.ts'
 import type { Moved } from '../exchange/lease-formats.ts'
 import { MovedMessages } from '../leases/moved-messages.ts'
@@ -56,6 +63,8 @@ export class ServedWatch implements OfferTaker {
   #untilMs = 0
   /** The watched channel. If it is ephemeral, the watch keeps it from being deleted. */
   #kept: { readonly topic: Topic; readonly channel: Channel } | undefined
+  /** The relay's overrides of an ephemeral channel, as they were last applied. */
+  #settings: Settings = {}
   /** Whether the relay has an open offer. It needs no other then, since each fetch updates it. */
   #hasOffer = false
 
@@ -109,16 +118,41 @@ export class ServedWatch implements OfferTaker {
 
   #attach(watch: Watch): void {
     const { broker, signal } = this.#context
+    // Only a watch's first attachment creates a durable channel, so that it cannot undo a deletion.
+    const isForLetters =
+      this.#kept === undefined && watch.shard !== undefined && isDeadLetterTopic(watch.topic)
+    if (isForLetters && !signal.aborted) this.#openDeadLetters(watch)
     const topic = broker.find(watch.topic)
     const part = signal.aborted ? undefined : this.#partOf(watch)
     if (part === undefined || topic?.parts.includes(part) !== true) return
-    const channel = topic.channels.get(watch.channel) ?? this.#createEphemeral(topic, watch)
+    const mayCreate = isForLetters || isEphemeralName(watch.channel)
+    const channel =
+      topic.channels.get(watch.channel) ?? (mayCreate ? this.#create(topic, watch) : undefined)
     const log = part.channels.get(watch.channel)
     if (channel === undefined || log === undefined) return
+    if (channel !== this.#kept?.channel) this.#settings = {}
+    if (channel.isEphemeral) this.#takeSettings(topic, watch)
     const known = log.remoteConsumers
     this.#kept = { topic, channel }
     this.offers = known instanceof Offers ? known : new Offers(log)
     this.offers.add(this)
+  }
+
+  /** Applies only the relay's changes, so that relays which disagree do not take turns. */
+  #takeSettings(topic: Topic, { channel, settings = {} }: Watch): void {
+    const before = this.#settings
+    if (isDeepStrictEqual(settings, before)) return
+    this.#settings = settings
+    const removed = Object.fromEntries(Object.keys(before).map((name) => [name, null]))
+    const allowed = allowedIn(this.#context.catalog.get(topic.name)?.layout, settings)
+    try {
+      topic.changeSettings({ ...removed, ...allowed }, channel)
+    } catch (error) {
+      if (!(error instanceof SettingsError)) throw error
+      topic.logger.warn(
+        `channel(${channel}): cannot apply the settings of another node - ${error.message}`,
+      )
+    }
   }
 
   #partOf({ topic, shard, log }: Watch): TopicPart | undefined {
@@ -133,9 +167,21 @@ export class ServedWatch implements OfferTaker {
     return Math.floor(this.#context.shards.led.get(shard)?.mandateLeftMs ?? 0)
   }
 
-  /** Creates the watched channel if it is ephemeral. Durable channels come from the catalog. */
-  #createEphemeral(topic: Topic, { channel, from, fromMs }: Watch): Channel | undefined {
-    if (!isEphemeralName(channel)) return undefined
+  /** Gives the shard its log of the dead letters before the first one, so that the stream keeps the watched channel. */
+  #openDeadLetters(watch: Watch): void {
+    const source = sourceOfDeadLetters(this.#context.broker, watch.topic)
+    const part = source && this.#partOf({ ...watch, topic: source.topic.name })
+    const log = part?.channels.get(source!.channel.name)
+    try {
+      if (log !== undefined) part!.deadTopic(log)
+    } catch (error) {
+      // The next update tries again.
+      if (!(error instanceof PublishFailure)) throw error
+    }
+  }
+
+  /** For a channel that does not come from the catalog: an ephemeral one, or one of a dead-letter topic. */
+  #create(topic: Topic, { channel, from, fromMs }: Watch): Channel | undefined {
     if (from === undefined) return topic.channel(channel)
     const parsed = parsePosition(from, this.#context.broker.clock.wallMs())
     const position = parsed?.kind === 'message' ? { ...parsed, publishedMs: fromMs } : parsed

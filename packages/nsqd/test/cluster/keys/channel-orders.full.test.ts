@@ -89,6 +89,7 @@ test('a declared order reaches the same channels', async () => {
 
 test("setting the topic's order reaches the same channels after a restore", async () => {
   const world = await spreadWithChannels()
+  await world.must(world.b, 'POST /topic/delete?topic=q&cluster=true')
   const { file } = await backUp(world.cluster)
   await world.must(world.b, 'POST /topic/delete?topic=e&cluster=true')
   assert.deepEqual((await restore(world.cluster, file)).problems, [])

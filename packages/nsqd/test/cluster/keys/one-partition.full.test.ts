@@ -107,6 +107,30 @@ for (const keys of [{ order_by: 'off' }, { order_by: 'json:/id' }]) {
   })
 }
 
+test('a backlog that a mistyped key has spread over partitions gets the corrected order', async () => {
+  const cluster = await clusterWith({ partitions: 3, order_by: 'json:/kye' }, {}, false)
+  await publish(cluster, [1, 2, 3, 4, 5, 6, 7, 8])
+  await set(cluster, { partitions: 1, order_by: 'json:/key' })
+  await publish(cluster, [9, 10])
+  const keys = (await firstOf(cluster)).map((id) => (id > 8 ? 'new' : id % 2))
+  assert.deepEqual(new Set(keys), new Set([0, 1]))
+  assert.equal(keys.length, 2)
+})
+
+test("an ephemeral channel's own order and filter hold on a node that does not lead", async () => {
+  const cluster = await clusterWith({ partitions: 1, order_by: 'off' }, {}, false)
+  const other = cluster.listening.find((node) => node !== leaderOf(cluster))!
+  const name = 'cache#ephemeral' as ChannelName
+  const topic = other.broker.find(TOPIC)!
+  topic.channel(name)
+  topic.changeSettings({ order_by: 'json:/key', filter: 'json:/id in 2,3,4,5' }, name)
+  const deliveries = subscribe({ listening: [other] }, undefined, name)
+  await cluster.timeline.pass(100)
+  await publish(cluster, [1, 2, 3, 4, 5, 6])
+  await cluster.timeline.pass(1_000)
+  assert.deepEqual(idsOf(deliveries), [2, 3])
+})
+
 test('more partitions wait for the backlog of an ordered channel, but not for an order that they bring', async () => {
   const cluster = await clusterWith({ partitions: 1, order_by: 'off' }, {}, false)
   await set(cluster, { order_by: 'json:/key' }, OTHER)
