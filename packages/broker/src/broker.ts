@@ -615,8 +615,11 @@ function removalOf(topic: string): string {
 }
 
 function sourcesFirst(a: TopicFolder, b: TopicFolder): number {
-  const depthOf = ({ name }: TopicFolder): number => (isKeptTopic(name) ? name.length : 0)
   return depthOf(a) - depthOf(b)
+}
+
+function depthOf({ name }: TopicFolder): number {
+  return isKeptTopic(name) ? name.length : 0
 }
 
 function isKept({ name }: Topic): boolean {

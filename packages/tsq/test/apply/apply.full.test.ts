@@ -292,5 +292,5 @@ test('openBroker adds what a new filter matches, while it keeps what the old one
 
 test('openBroker refuses an order that partitions would not allow', async (t) => {
   const topology = fileWith(t, `${SHOP}[topics.shop.channels.c]\norder_by = "key"`)
-  await assert.rejects(openBroker({ inMemory: true, topology }), /its partitioned topic has/)
+  await assert.rejects(openBroker({ inMemory: true, topology }), /its topic has several partitions/)
 })
