@@ -3,9 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, type TestContext, test } from 'node:test'
 
-import { Nsqd } from '@tsq/nsqd'
-import { Nsqlookupd } from '@tsq/nsqlookupd'
-import { findFreePort, TempFolder, until } from '@tsq/testing'
+import { until } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 import { Admin, openBroker, Queue, startOutboxRelay } from 'tsq'
 
@@ -357,66 +355,3 @@ test(
     assert.ok(Number((await queue.find('gone'))!.added) >= before[0]! + DAY_MS)
   },
 )
-
-for (const how of ['discovered', 'named']) {
-  test(
-    `rows wait for the ${how} node that has their jobs, and others pass them`,
-    { skip },
-    async (t) => {
-      const table = `tsq.${how}`
-      const { db, queue, transaction, within } = await setUp(t, table)
-      const local = {
-        tcpAddress: '127.0.0.1:0',
-        httpAddress: '127.0.0.1:0',
-        broadcastAddress: '127.0.0.1',
-      }
-      await using lookupd = await Nsqlookupd.start(local)
-      using ownerFolder = new TempFolder('owner')
-      using otherFolder = new TempFolder('other')
-      const common = { ...local, nsqlookupdTcpAddresses: [lookupd.tcpAddress] }
-      const tcpAddress = `127.0.0.1:${await findFreePort()}`
-      const httpAddress = `127.0.0.1:${await findFreePort()}`
-      const options = { ...common, tcpAddress, httpAddress, nodeId: 1, dataPath: ownerFolder.path }
-      await using owner = await Nsqd.start(options)
-      await using other = await Nsqd.start({ ...common, nodeId: 2, dataPath: otherFolder.path })
-      // With several ids, some are on another node than a pool would choose.
-      const [cancelled, replaced] = [
-        ['a', 'b', 'c', 'd'],
-        ['e', 'f', 'g', 'h'],
-      ]
-      for (const nsqd of [owner, other]) {
-        await using direct = new Queue('mail', { connection: nsqd.httpAddress })
-        const ids = nsqd === owner ? [...cancelled, ...replaced] : ['near']
-        await direct.addBulk(ids.map((id) => ({ id, data: 'old', delay: '1h' })))
-      }
-      await until('both are listed', async () => {
-        const response = await fetch(`http://${lookupd.httpAddress}/lookup?topic=mail`)
-        return ((await response.json()) as { producers?: unknown[] }).producers?.length === 2
-      })
-      await owner.close()
-      await within('COMMIT', async () => {
-        for (const id of [...cancelled, 'near']) await queue.cancel(id, { transaction })
-        for (const id of replaced)
-          await queue.add('new', { id, replace: true, delay: '1h', transaction })
-        await queue.add('new', { id: 'passing', transaction })
-      })
-      const servers =
-        how === 'named'
-          ? { nsqd: [tcpAddress, other.tcpAddress], nsqdHttp: [httpAddress, other.httpAddress] }
-          : { lookupd: lookupd.httpAddress }
-      await using _relay = await startOutboxRelay({ postgresUrl, table, logger, ...servers })
-      await until('only the rows of the stopped node are left', async () => {
-        const { rows } = await db.query(`SELECT DISTINCT id FROM ${table} ORDER BY id`)
-        return rows.map(({ id }) => id).join('') === 'abcdefgh'
-      })
-      await using _restarted = await Nsqd.start(options)
-      await emptied(db, table)
-      using admin = new Admin({ nsqd: [httpAddress, other.httpAddress] })
-      const { messages } = await admin.listMessages('mail', 'workers')
-      assert.deepEqual(
-        messages.map(({ publishId, body }) => `${publishId} ${body.toString()}`).toSorted(),
-        [...replaced, 'passing'].map((id) => `${id} "new"`),
-      )
-    },
-  )
-}

@@ -43,8 +43,8 @@ describe('changes in a browser', () => {
 
   before(async () => {
     cluster = await startCluster([], true)
-    connection = cluster.lookupd.httpAddress
-    admin = new Admin({ lookupd: connection })
+    connection = cluster.nsqds[0].httpAddress
+    admin = new Admin({ lookupd: cluster.lookupd.httpAddress })
     browser = await launchBrowser()
     page = await browser.newPage({ reducedMotion: 'reduce', timezoneId: 'UTC' })
     page.setDefaultTimeout(20_000)

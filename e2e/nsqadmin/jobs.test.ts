@@ -48,7 +48,7 @@ describe('jobs in a browser', () => {
 
   before(async () => {
     cluster = await startCluster([], true)
-    queue = new Queue('mail', { connection: cluster.lookupd.httpAddress, attempts: 1 })
+    queue = new Queue('mail', { connection: cluster.nsqds[0].httpAddress, attempts: 1 })
     queue.on('failed', () => undefined)
     queue.work(function sendMail({ id }) {
       if (!isRepaired) throw new Error(`mailbox full ${MARKUP}`)
@@ -76,7 +76,7 @@ describe('jobs in a browser', () => {
 
   it('are counted on the overview, which shows pauses and holds', async () => {
     const [nsqd] = cluster.nsqds
-    await using exports = new Queue('exports', { connection: cluster.lookupd.httpAddress })
+    await using exports = new Queue('exports', { connection: cluster.nsqds[0].httpAddress })
     await exports.pause()
     await exports.add(1)
     await nsqd.createTopic('events', 'workers')
@@ -171,7 +171,7 @@ describe('jobs in a browser', () => {
 
   it('show the error before a retry, and are finished only if they have succeeded', async () => {
     await using other = new Queue('sync', {
-      connection: cluster.lookupd.httpAddress,
+      connection: cluster.nsqds[0].httpAddress,
       attempts: 1,
       keepDead: { count: 0 },
     })
@@ -202,7 +202,7 @@ describe('jobs in a browser', () => {
 
   it('say when they ran, keep each run of an id, and are run again', async () => {
     await using reminders = new Queue<string>('reminders', {
-      connection: cluster.lookupd.httpAddress,
+      connection: cluster.nsqds[0].httpAddress,
       keepFinished: '7d',
     })
     const runs: string[] = []
@@ -247,7 +247,7 @@ describe('jobs in a browser', () => {
   })
 
   it('show the run for which a replacement waits, and cancel only the replacement', async () => {
-    await using reports = new Queue('reports', { connection: cluster.lookupd.httpAddress })
+    await using reports = new Queue('reports', { connection: cluster.nsqds[0].httpAddress })
     const running = new AbortController()
     using _ = { [Symbol.dispose]: () => running.abort() }
     reports.work(() => new Promise((resolve) => running.signal.addEventListener('abort', resolve)))
@@ -313,7 +313,7 @@ describe('jobs in a browser', () => {
   })
 
   it('show their progress, that they are stopping, and their result, as text', async () => {
-    const connection = cluster.lookupd.httpAddress
+    const connection = cluster.nsqds[0].httpAddress
     await using videos = new Queue('videos', { connection, keepResults: true })
     const gate = new AbortController()
     using _ = { [Symbol.dispose]: () => gate.abort() }

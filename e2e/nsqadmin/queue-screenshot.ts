@@ -58,7 +58,7 @@ async function fill(mail: Queue<Mail>): Promise<void> {
 const cluster = await startCluster([], true)
 try {
   await using browser = await launchBrowser()
-  const connection = cluster.lookupd.httpAddress
+  const connection = cluster.nsqds[0].httpAddress
   await using mail = new Queue<Mail>('mail', { connection, attempts: 1, keepFinished: '7d' })
   await fill(mail)
   const page = await browser.newPage({ viewport: SIZE })

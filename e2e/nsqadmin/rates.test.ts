@@ -22,7 +22,7 @@ describe('rates in a browser', () => {
     const errors = watchErrors(page)
     const view = new AdminPage(page, cluster.admin.httpAddress)
     await using queue = new Queue('calls', {
-      connection: cluster.lookupd.httpAddress,
+      connection: cluster.nsqds[0].httpAddress,
       rate: '6/h',
     })
     await queue.addBulk(Array.from({ length: 60 }, (_, i) => ({ id: `call-${i}`, data: i })))

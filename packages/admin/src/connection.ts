@@ -7,7 +7,7 @@ import { LOOKUPD_HTTP, NSQD_TCP } from '@tsq/protocol/values'
 
 import { type Addresses, checkedAddress, httpAddressesOf, isAddresses } from './api/addresses.ts'
 import type { AdminOptions } from './api/types.ts'
-import { locate, tcpAddressOf } from './locate.ts'
+import { locate, type SingleNsqd, tcpAddressOf } from './locate.ts'
 
 interface Login {
   readonly authSecret?: string | undefined
@@ -38,12 +38,14 @@ export interface ConnectedServers {
 
 /**
  * @param login applies where the connection has none.
+ * @param needsAllNodes true for events. Without it, `tcpAddress` names one nsqd even if that gossips with others.
  * @throws {AdminError} as {@link locate}.
  * @throws {StartupError} if a file cannot be used.
  */
 export async function serversAt(
   connection: RemoteConnection,
   login: Login = {},
+  needsAllNodes = false,
 ): Promise<ConnectedServers> {
   const fields = fieldsOf(connection)
   const addresses = httpAddressesOf(fields.address, LOOKUPD_HTTP)
@@ -55,7 +57,9 @@ export async function serversAt(
   const tls = fields.tls ?? login.tls ?? (isHttps ? {} : undefined)
   const authSecret = (fields.authSecret || (login.authSecret ?? '')).replace(/\r?\n$/, '')
   const options = { nsqdSecret: authSecret, ...(tls && { tls }) }
-  const located = await locate(addresses, options, tcpAddress !== undefined)
+  const isEnough = ({ isNsqd, isReplicated, isLone }: SingleNsqd): boolean =>
+    needsAllNodes ? isReplicated || isLone : isNsqd
+  const located = await locate(addresses, options, tcpAddress === undefined ? undefined : isEnough)
   if ('lookupd' in located) {
     return {
       admin: { authSecret, tls, ...located },
@@ -64,7 +68,7 @@ export async function serversAt(
         tcpAddress === undefined
           ? []
           : [
-              'tcpAddress is not used: it is for a single nsqd, or a load balancer before replicated nodes. Otherwise a queue must reach every node',
+              'tcpAddress is not used: it is for a single nsqd, or a load balancer before replicated nodes',
             ],
     }
   }

@@ -9,31 +9,33 @@ import { SourceError } from './http/upstream-error.ts'
 import { readAs } from './responses/fields.ts'
 import { INFO } from './responses/nodes.ts'
 
-type Located =
-  | { readonly lookupd: readonly string[] }
-  | {
-      readonly nsqdHttp: string
-      readonly nsqdTcp: string
-      readonly isReplicated: boolean
-      /** Whether it gossips, and is the whole cluster. */
-      readonly isLone: boolean
-    }
+export interface SingleNsqd {
+  readonly nsqdHttp: string
+  readonly nsqdTcp: string
+  /** False for an nsqlookupd, which is asked like one. */
+  readonly isNsqd: boolean
+  readonly isReplicated: boolean
+  /** Whether it gossips, and is the whole cluster. */
+  readonly isLone: boolean
+}
+
+type Located = { readonly lookupd: readonly string[] } | SingleNsqd
 
 /**
  * @param addresses those of nsqlookupd or of nsqd that gossip, or the address of one other nsqd.
- * @param prefersOne takes one address for a single nsqd if that answers for its cluster or is all of it, although it gossips.
+ * @param isEnough whether to take one address for a single nsqd, although that gossips. It is not asked by default.
  * @throws {AdminError} `UNREACHABLE` if a later attempt may succeed, and otherwise `INVALID_ARGUMENT`.
  */
 export async function locate(
   addresses: readonly string[],
   options: ApiOptions,
-  prefersOne = false,
+  isEnough?: (node: SingleNsqd) => boolean,
 ): Promise<Located> {
   const api = new Api({ ...options, lookupds: addresses, quotesErrors: true })
   try {
     return await Promise.any(
       addresses.map((address) =>
-        ask(api, address, addresses, prefersOne).catch(async (error: unknown) => {
+        ask(api, address, addresses, isEnough).catch(async (error: unknown) => {
           throw error instanceof SourceError
             ? await api.explain(error, ['nsqlookupd HTTP', 'nsqd HTTP'])
             : error
@@ -63,11 +65,11 @@ async function ask(
   api: Api,
   address: string,
   all: readonly string[],
-  prefersOne: boolean,
+  isEnough: ((node: SingleNsqd) => boolean) | undefined,
 ): Promise<Located> {
   if (await listsNodes(api, address)) {
-    const one = prefersOne && all.length === 1 ? await describe(api, address) : undefined
-    return one !== undefined && (one.isReplicated || one.isLone) ? one : { lookupd: all }
+    const one = isEnough && all.length === 1 ? await describe(api, address) : undefined
+    return one !== undefined && isEnough!(one) ? one : { lookupd: all }
   }
   if (all.length > 1)
     throw new Error(
@@ -85,10 +87,7 @@ export async function listsNodes(api: Api, address: string): Promise<boolean> {
   return listing !== undefined
 }
 
-async function describe(
-  api: Api,
-  address: string,
-): Promise<Exclude<Located, { lookupd: unknown }>> {
+async function describe(api: Api, address: string): Promise<SingleNsqd> {
   // Not its broadcast address, which may be a name that only its own machine knows.
   const host = new URL(`http://${address.replace('https://', '')}`).hostname.replace(/[[\]]/g, '')
   const {
@@ -99,6 +98,7 @@ async function describe(
   return {
     nsqdHttp: address,
     nsqdTcp: hostPort(host, port),
+    isNsqd: port > 0,
     isReplicated: peers !== undefined,
     isLone: lone === true,
   }

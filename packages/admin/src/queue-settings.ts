@@ -18,3 +18,8 @@ export const DEFAULTS = {
  */
 export const SERVER_DEFAULTS = { ...DEFAULTS, partitions: 1 }
 export const REQUIRED = { dedupe_by: 'id', track_ids: 'yes' }
+
+/** Why a connection with several nodes cannot use a queue that each of them would store by itself. */
+export function severalNodesReason(topic: string): string {
+  return `a queue is one log, but this connection finds several nodes, and each keeps topic ${topic} by itself. Either name one node, or replicate the topic: the nodes then move its jobs into the cluster by themselves`
+}

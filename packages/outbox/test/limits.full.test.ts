@@ -6,7 +6,6 @@ import { test } from 'node:test'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 
 import { Limits } from '../src/relay/limits.ts'
-import { JOB_WAIT_MS, MAX_HELD_ROWS } from '../src/relay/topic-route.ts'
 import { OutboxSession } from '../src/sql/session.ts'
 import { OutboxTable } from '../src/sql/table.ts'
 
@@ -25,7 +24,6 @@ test('the limits of a statement', { skip: postgresMissing() }, async (t) => {
     return table.oldest({
       maxRowBytes: MIB,
       exceptTopics: [],
-      exceptRows: [],
       limits: new Limits(),
     })
   }
@@ -47,8 +45,4 @@ test('the limits of a statement', { skip: postgresMissing() }, async (t) => {
   await t.test('the server cancels a statement after 30 s', async () => {
     assert.deepEqual(await run('SHOW statement_timeout'), [{ statement_timeout: '30s' }])
   })
-})
-
-test('the limits that topic-route.full.test.ts reaches are the stated ones', () => {
-  assert.deepEqual([MAX_HELD_ROWS, JOB_WAIT_MS], [10_000, 30_000])
 })

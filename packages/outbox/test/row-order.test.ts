@@ -64,13 +64,6 @@ for (const json of ['7', '"Zoë"', '9007199254740993']) {
   })
 }
 
-test('a job keeps the node of its id', async () => {
-  const job = { body: '{"customer":7}', headers: { '##once': '"a"' } }
-  const sent = await relay([job, job], ['json:/customer'])
-  const alone = { routingKey: undefined, beside: [] }
-  assert.deepEqual(sent, [alone, alone])
-})
-
 test('if its order is unknown, a partitioned topic gets its rows through one node', async () => {
   assert.deepEqual(await relay([{}, {}, {}], [], true), [
     { routingKey: undefined, beside: [] },

@@ -16,7 +16,13 @@ import type { PlainTimes } from '@tsq/protocol/calls'
 import { withOptionNames } from './arguments/option-names.ts'
 import { AttemptLimit } from './attempt-limit.ts'
 import { watchConsumer } from './connection/consumer-watch.ts'
-import { failureOf, hasReachedAll, isUndeclared } from './connection/failures.ts'
+import {
+  failureOf,
+  hasReachedAll,
+  isRefusedWith,
+  isSeveralNodes,
+  isUndeclared,
+} from './connection/failures.ts'
 import { isEmbedded, SharedConnection } from './connection/shared-connection.ts'
 import type { Borrower, ProducerLoan } from './connection/shared-producers.ts'
 import { BACKOFF, Waits } from './connection/waits.ts'
@@ -266,17 +272,14 @@ export class QueueConnector {
   }
 
   /**
-   * Declares further values, without repeating the queue's options. A node that cannot be reached
-   * is left out, so that one absent node does not stop jobs from being added.
+   * Declares further values, without repeating the queue's options.
    *
    * @param declaration is called for each attempt.
-   * @param needsAll whether to reject instead of leaving a node out.
    */
-  amend(declaration: () => Declaration, needsAll = false): Promise<TotalResult<Declared>> {
+  amend(declaration: () => Declaration): Promise<TotalResult<Declared>> {
     return this.request(async ({ admin }) => {
-      const result = await admin.declare(this.topic, this.channel, declaration())
-      const lacksNode = result.failed.some(({ kind }) => kind === 'nsqd')
-      if (!hasReachedAll(result) || (needsAll && lacksNode)) throw failureOf(result)
+      const result = await this.#send(admin, declaration())
+      if (!hasReachedAll(result)) throw failureOf(result)
       return result
     })
   }
@@ -341,7 +344,8 @@ export class QueueConnector {
       } catch (thrown) {
         if (this.#state === 'closed') return
         const error = (this.#problem = withOptionNames(asError(thrown), this.#options))
-        this.#on(isTemporary(error) ? 'fail' : 'refuse')
+        if (isRefusedWith(thrown, 'SEVERAL_NODES')) this.#on('revoke')
+        else this.#on(isTemporary(error) ? 'fail' : 'refuse')
         // Report a temporary error only when it changes, because an absent node fails every attempt
         // in the same way.
         if (!isTemporary(error) || error.message !== reported) this.#events.onError(error)
@@ -386,8 +390,9 @@ export class QueueConnector {
   ): Promise<AdminResult<Declared>['nodes']> {
     const result = await this.#connection!.declarations.run(() => {
       if (this.#state === 'closed') throw this.closedError()
-      return clients.admin.declare(this.topic, this.channel, declaration)
+      return this.#send(clients.admin, declaration)
     })
+    if (result.failed.some(isSeveralNodes)) throw failureOf(result)
     const isRepeat = this.#declared !== undefined
     if (result.nodes.length > 0 && this.#state !== 'closed') {
       for (const text of result.warnings) this.#events.onWarning(text)
@@ -411,9 +416,14 @@ export class QueueConnector {
     return result.nodes
   }
 
+  #send(admin: Admin, declaration: Declaration): Promise<TotalResult<Declared>> {
+    const isOneLog = this.#bus === undefined
+    return admin.declare(this.topic, this.channel, { ...declaration, isOneLog })
+  }
+
   async #connect(): Promise<Clients> {
     const { connection = DEFAULT_ADDRESS, tracing, maxMessageBytes } = this.#options
-    const shared = await SharedConnection.join(connection, this.#userName)
+    const shared = await SharedConnection.join(connection, this.#userName, this.#bus !== undefined)
     if (this.#state === 'closed') {
       shared.leave(this.#userName)
       throw this.closedError()

@@ -1,23 +1,10 @@
 // What concerns a queue as a whole: pausing it, and holding it back.
 
-import { failingDeparted } from '@tsq/admin/api'
-
 import { complete } from './connection/failures.ts'
 import type { QueueConnector } from './connector.ts'
 
 /** A longer hold stands for "until further notice", and may exceed the durations that nsqd reads. */
 const MAX_CORRECTED_HOLD_MS = 3_650 * 86_400_000
-
-export async function isPaused(connector: QueueConnector, topic: string): Promise<boolean> {
-  return connector.request(async ({ admin }) => {
-    const result = await admin.stats({ topic, channel: connector.channel })
-    const [own] = result.topics
-    if (own?.paused === true || own?.channels[0]?.paused === true) return true
-    // A node that has not answered may be the only one with the pause.
-    complete(failingDeparted(result))
-    return false
-  })
-}
 
 export async function setPaused(
   connector: QueueConnector,
@@ -33,13 +20,11 @@ export async function setPaused(
 /**
  * @param untilMs in Unix ms; null ends the hold.
  * @param isDuration whether that was computed from this process's clock, which may be wrong.
- * @param needsAll whether to reject if a node with the queue is not reached.
  */
 export async function holdUntil(
   connector: QueueConnector,
   untilMs: number | null,
   isDuration: boolean,
-  needsAll: boolean,
 ): Promise<void> {
   const time = untilMs === null ? null : new Date(untilMs).toISOString()
   const { settings } = await connector.amend(() => {
@@ -49,7 +34,7 @@ export async function holdUntil(
       settings: { hold_until: time },
       holdForMs: isCorrected ? Math.max(leftMs, 0) : undefined,
     }
-  }, needsAll)
+  })
   const effective = settings['hold_until']!
   // A longer hold always applies, but only an operator can end an operator's hold.
   if (untilMs === null && Date.parse(effective) > connector.nowMs)

@@ -27,6 +27,8 @@ export type DeclarationEvent =
   | 'fail'
   /** The attempt has failed, and someone must act first. */
   | 'refuse'
+  /** nsqd has refused the connection itself, so an earlier declaration no longer counts. */
+  | 'revoke'
   /** A node is new, has reconnected, or has refused a publish for lack of the declaration. */
   | 'doubt'
   /** A request was refused for lack of the declaration, and waits to be repeated. */
@@ -52,6 +54,7 @@ const TRANSITIONS: Readonly<Record<DeclarationState, Row>> = {
 }
 
 export function stateAfter(state: DeclarationState, event: DeclarationEvent): DeclarationState {
+  if (event === 'revoke' && state !== 'closed') return 'refused'
   return TRANSITIONS[state][event] ?? state
 }
 

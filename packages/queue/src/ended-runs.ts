@@ -3,7 +3,7 @@
 import type { Message } from '@tsq/client'
 import type { JobView } from '@tsq/protocol'
 
-import { ignoreDeparted, Unsettled } from './connection/failures.ts'
+import { Unsettled } from './connection/failures.ts'
 import type { QueueConnector } from './connector.ts'
 import type { Job } from './types.ts'
 
@@ -53,7 +53,7 @@ export class EndedRuns {
     const { topic, channel } = this.#connector
     const call = { op: 'find', topic, channel, message_id: run.id } as const
     return this.#connector.request(async ({ caller }) => {
-      const found = (await caller.ask(call).catch(ignoreDeparted))?.job
+      const found = (await caller.ask(call)).job
       const isRunning = found?.state === 'running' && found.attempts === run.attempts
       // A dead letter has its reason once it is stored. Until then its message keeps the id.
       const isDying = found?.state === 'dead' && found.why === undefined

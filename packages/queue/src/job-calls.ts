@@ -12,12 +12,11 @@ import { whereWarnings } from '@tsq/protocol/values'
 import { LIST_ADVICE } from './arguments/advice.ts'
 import { withResultOption } from './arguments/option-names.ts'
 import { childJobsOf, longestDelayIn } from './children.ts'
-import { ignoreDeparted, isRefusedWith } from './connection/failures.ts'
+import { isRefusedWith } from './connection/failures.ts'
 import type { QueueConnector } from './connector.ts'
 import { foundJobOf } from './found-job.ts'
 import type { NewJob } from './new-job.ts'
 import { checkNames, refuse } from './options.ts'
-import type { StopResult } from './result-types.ts'
 import type { JobPage, ListOptions } from './support-types.ts'
 import type { AddResult } from './types.ts'
 
@@ -54,22 +53,6 @@ export function retryJob(connector: QueueConnector, id: string): Promise<Answer>
   })
 }
 
-/**
- * Cancels a job whose cancellation is also in the outbox. A stopped node is no error then, because
- * the relay will bring the cancellation to that node.
- */
-export async function cancelBesideOutbox(
-  connector: QueueConnector,
-  id: string,
-  running: boolean | undefined,
-): Promise<StopResult> {
-  const { topic, channel } = connector
-  const call = { op: 'cancel', topic, channel, id, running, token: randomUUID() } as const
-  const answer = await connector.request(({ caller }) => caller.ask(call).catch(ignoreDeparted))
-  const result = answer?.result
-  return result === 'running' || result === 'stopping' ? result : 'outbox'
-}
-
 export function replacementOf(
   connector: QueueConnector,
   { id, body, key, delayMs, headers }: Omit<JobWrite, 'action'>,
@@ -92,17 +75,10 @@ export async function replaceJob(connector: QueueConnector, job: NewJob): Promis
   const { id, children } = job
   const delayMs = children === undefined ? job.delayMs : longestDelayIn(children)
   const call = { ...replacementOf(connector, job), children: children && childJobsOf(children) }
-  // A stopped node may have the id, so wait for it. But go on without it after `timeoutMs`, or every
-  // new id would be refused until an operator acts.
-  const { result, warning } =
-    (await connector
-      .call(call, delayMs)
-      .catch((error) => ignoreDeparted(withResultOption(error)))) ??
-    (await connector.request(({ caller }) => caller.ask(call, { ignoresDeparted: true }), delayMs))
-  const status = result as AddResult['status']
-  if (warning === undefined) return { id, status }
-  connector.warn(`job ${id} is added, but may not have replaced an earlier one; ${warning}`)
-  return { id, status, complete: false }
+  const { result } = await connector
+    .call(call, delayMs)
+    .catch((error: unknown) => Promise.reject(withResultOption(error)))
+  return { id, status: result as AddResult['status'] }
 }
 
 export function countJobs(connector: QueueConnector): Promise<Answer> {

@@ -37,19 +37,11 @@ import { MissingKeyCheck } from './arguments/missing-key.ts'
 import { hasSchema, parseWith, schemaFor, withSchemas } from './arguments/schemas.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
 import { familyInRow, rowOfFamily } from './children.ts'
-import { holdUntil, isPaused, setPaused } from './control.ts'
+import { holdUntil, setPaused } from './control.ts'
 import { DrainWatcher } from './draining.ts'
 import { EndedRuns } from './ended-runs.ts'
 import { dataOf, foundJobOf, labelsOf } from './found-job.ts'
-import {
-  cancelBesideOutbox,
-  cancelJob,
-  changeJob,
-  countJobs,
-  findJob,
-  listJobs,
-  retryJob,
-} from './job-calls.ts'
+import { cancelJob, changeJob, countJobs, findJob, listJobs, retryJob } from './job-calls.ts'
 import {
   isSentAsCall,
   JOB_OPTIONS,
@@ -304,10 +296,8 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
       resultSchema,
       hasUnnamedSchedule: Object.values(this.#options.schedules ?? {}).some(({ name }) => !name),
       findHandler,
-      // Do not wait for a stopped node, which would block the job. Once that node returns, a job
-      // from it will ask for a hold itself.
       hold: (delayMs) =>
-        this.#hold(Math.ceil(this.#connector.nowMs) + delayMs, true, false).catch((error: Error) =>
+        this.#hold(Math.ceil(this.#connector.nowMs) + delayMs, true).catch((error: Error) =>
           this.#onError(error),
         ),
       wantsCompleted: () => this.listenerCount('completed') > 0,
@@ -371,8 +361,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
 
   /**
    * Looks up the latest job with an id. Resolves to undefined if it was never added, or has ended and
-   * has no record; see `keepFinished` and {@link recordsSince}. Rejects while a node that may have
-   * the job is away.
+   * has no record; see `keepFinished` and {@link recordsSince}.
    *
    * @throws {JobResultError} if the outbox's relay has set the job aside, and nsqd has an earlier one.
    */
@@ -430,7 +419,6 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
   /**
    * Cancels a job in every channel, unless the job has started. Its id can then be used again.
    * If a replacement waits for a running job, that replacement is cancelled, and the result is `running`.
-   * Without `transaction`, it rejects while a node that may have the job is away.
    */
   cancel(id: string, options?: CancelOptions): Promise<CancelResult>
   async cancel(
@@ -451,7 +439,8 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
         await this.#write(undefined, [{ action: 'cancel', id, key: row.key, body: row.body }])
         // nsqd may have an earlier job with this id. Cancel that job now, or it could start before
         // the relay applies the row.
-        return cancelBesideOutbox(this.#connector, id, running)
+        const { result } = await cancelJob(this.#connector, id, running)
+        return result === 'running' || result === 'stopping' ? result : 'outbox'
       }
       const { result } = await cancelJob(this.#connector, id, running)
       if (result === 'not_found' && Object.hasOwn(this.#options.schedules ?? {}, id))
@@ -597,7 +586,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
     return this.#track(() => this.#schedules.list(options) as Promise<SchedulePage<Input>>)
   }
 
-  /** Counts the jobs in each state. Waits for a failover, and rejects if a node stays unreachable. */
+  /** Counts the jobs in each state. Waits for a failover. */
   async counts(): Promise<JobCounts> {
     const answer = await this.#track(() => countJobs(this.#connector))
     const { waiting, delayed, running, dead, finished } = answer.counts!
@@ -634,26 +623,26 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
 
   /** Whether {@link pause} or an operator has paused the queue. */
   async isPaused(): Promise<boolean> {
-    return this.#inOrder('read', ['pause'], () => isPaused(this.#connector, this.name))
+    return (await this.#inOrder('read', ['pause'], () => countJobs(this.#connector))).counts!.paused
   }
 
   /**
    * Starts no job, on any worker, for this long or until this time. An earlier hold that lasts
    * longer stays in effect, and `null` ends any hold but an operator's. The delay may be the text of
-   * a `Retry-After` header. Rejects if a node stays unreachable, though the others keep the hold.
+   * a `Retry-After` header.
    */
   async hold(delay: Delay | null): Promise<void> {
     const { nowMs } = this.#connector
     const untilMs = delay === null ? null : Math.ceil(nowMs) + holdMsOf(delay, nowMs)
-    await this.#hold(untilMs, delay !== null && !(plainDelay(delay) instanceof Date), true)
+    await this.#hold(untilMs, delay !== null && !(plainDelay(delay) instanceof Date))
   }
 
-  async #hold(untilMs: number | null, isDuration: boolean, needsAll: boolean): Promise<void> {
+  async #hold(untilMs: number | null, isDuration: boolean): Promise<void> {
     // Holds may overlap, since the longest hold wins. Only a call that ends the hold must keep its
     // place in the order of calls.
     const kind = untilMs === null ? 'request' : 'publish'
     const call = this.#inOrder(kind, ['hold'], () =>
-      holdUntil(this.#connector, untilMs, isDuration, needsAll),
+      holdUntil(this.#connector, untilMs, isDuration),
     )
     this.#holds.add(call)
     await call.finally(() => this.#holds.delete(call))

@@ -8,8 +8,8 @@ import type { QueueConnector } from './connector.ts'
 import type { NewJob } from './new-job.ts'
 
 /**
- * The value of `orderBy` in a job's data, if the pool must route by that. Without partitions it must
- * not, because only the node of an id knows that id.
+ * The value of `orderBy` in a job's data, if the pool must route by that. Without partitions there
+ * is no choice of a node.
  */
 export function routingKeyOf(connector: QueueConnector, { key, body }: NewJob): string | undefined {
   const { orderBy } = connector

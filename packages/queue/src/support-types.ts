@@ -25,7 +25,7 @@ export interface JobPage<Input = unknown, Result = unknown> {
   readonly next: string | undefined
   /**
    * False if matching jobs may be missing: the search has used up its 5 s, and `next` continues it,
-   * or some jobs are on a node that cannot be reached.
+   * or no records are kept, or a log from before the queue's move into a cluster cannot be reached.
    */
   readonly complete: boolean
   /** Why the page is not complete, and how `where` was read if it looks like another syntax. */

@@ -19,7 +19,7 @@ export type Delay = Duration | Date | TemporalInstant
 /**
  * Where a queue's servers are. An address is the HTTP address of an nsqlookupd, of an nsqd that
  * gossips, or of a single nsqd. List several to survive the loss of one. A replicated cluster can
- * also be reached through one load balancer.
+ * also be reached through one load balancer. A queue refuses several nodes that do not replicate it.
  */
 export type QueueConnection =
   | string
@@ -265,20 +265,12 @@ export interface AddResult {
    * not replace a job that has started.
    */
   readonly status: 'added' | 'duplicate' | 'replaced' | 'running' | 'outbox'
-  /**
-   * Present if a replacement has added its job while a node without replication was stopped. That
-   * node may have an earlier job with the id, which then runs too.
-   */
-  readonly complete?: false
 }
 
 export interface CancelOptions {
   /** Cancels the job only if this transaction commits. */
   readonly transaction?: OutboxTransaction | undefined
-  /**
-   * The job's key. With `transaction`, it is needed if the relay cannot ask several nodes without
-   * partitions which of them has the job.
-   */
+  /** The job's key. With `transaction`, the cancellation keeps its place among that key's rows. */
   readonly key?: string | undefined
 }
 

@@ -35,6 +35,12 @@ test('a doubt or a failure stops no call, and is followed by another attempt', (
   }
 })
 
+test('a refused connection stops the calls of a declared queue, until an attempt succeeds', () => {
+  for (const state of OPEN) assert.equal(after(state, 'revoke', 'doubt', 'start'), 'refused')
+  assert.equal(after('declared', 'revoke', ...ATTEMPT), 'declared')
+  assert.equal(after('closed', 'revoke'), 'closed')
+})
+
 test('calls keep rejecting while a refused declaration is tried again', () => {
   assert.equal(after('missing', 'start', 'refuse', 'doubt', 'lose', 'start'), 'refused')
 })

@@ -75,6 +75,7 @@ const RULES = {
   force: BOOLEAN,
   discard: BOOLEAN,
   events: BOOLEAN,
+  isOneLog: BOOLEAN,
   afterRun: BOOLEAN,
   ifId: TEXT,
   checkDeparted: BOOLEAN,

@@ -65,14 +65,12 @@ export type {
 } from './types.ts'
 
 // For `Queue`, the commands, nsqadmin and the outbox relay. The `tsq` package does not export these.
-export { failingDeparted, lacksOnlyDeparted } from './departed.ts'
 export { type AnswerOfNode, jobResult } from './one-job/ask.ts'
-export { callAboutSchedules, callJob } from './one-job/call.ts'
+export { callAboutSchedules, callJob, searchJob } from './one-job/call.ts'
 export { cancelJob, type JobCancellation } from './one-job/cancel.ts'
 export { type JobInChannel, type JobStatus, jobStatusOf } from './one-job/status.ts'
 export { isTemporary } from './temporary.ts'
 export { type KeyReading, type KeyRules, TopicKeys, valueInBody } from './topic-keys.ts'
-export { TopicNodes } from './topic-nodes.ts'
 export { asksToSkip } from './operations/positions.ts'
 export { STORED_SCHEDULES } from './operations/holdings.ts'
 export { describeQueueDiscards } from './operations/queue-holdings.ts'

@@ -19,6 +19,8 @@ export interface Declaration {
   readonly from?: Position | undefined
   /** The version of the application; 0 by default. What a higher one has declared is not changed. */
   readonly version?: number | undefined
+  /** For a queue: several nodes refuse the declaration unless they replicate the topic. @internal */
+  readonly isOneLog?: boolean | undefined
   /** The time left until `settings.hold_until`, with which nsqd corrects that for a wrong clock. */
   readonly holdForMs?: number | TemporalDuration | undefined
   /** For a repeat: by node, the `incarnation` that took this declaration earlier. That keeps whichever it has now. */

@@ -38,6 +38,7 @@ export class Operation {
   #id: string | undefined
   /** Nodes that hold only the topic's settings. They are left out of `absent`. */
   readonly #unlisted = new Set<string>()
+  readonly #features = new Map<string, readonly string[]>()
   #missed: readonly NodeFailure[] = []
 
   /** @param isWholeCluster whether changes are meant for every node, even those that are not addressed. */
@@ -116,7 +117,13 @@ export class Operation {
     const infos = await this.read(nodes, '/info', {}, (json) => ({
       list: readAs(INFO, json).features,
     }))
+    for (const { node, list } of infos) this.#features.set(node, list)
     return new Map(infos.map(({ node, list }) => [node, list]))
+  }
+
+  /** As {@link features} or {@link supporting} has found. */
+  hasFeature(node: string, feature: string): boolean {
+    return this.#features.get(node)?.includes(feature) === true
   }
 
   /**

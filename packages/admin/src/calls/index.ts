@@ -3,5 +3,5 @@
 export { type FollowSteps, followToEnd } from './follow-to-end.ts'
 export type { FollowOptions, Watched } from './following.ts'
 export { JobCaller } from './job-caller.ts'
-export type { Answer, AskOptions } from './types.ts'
+export type { Answer } from './types.ts'
 export { WatchClient } from './watch-client.ts'

@@ -1,32 +1,22 @@
-// Hot: gets the answer to a job call. That is one request to one node, unless the topic is on
-// several nodes that do not replicate. See docs/dev/job-clients.md#one-call.
+// Hot: gets the answer to a job call, with one request to one node. See docs/dev/job-clients.md#one-call.
 
-import {
-  findCallOf,
-  type JobCall,
-  type JobChange,
-  type JobReply,
-  type JobUpdate,
-  MAX_CALL_TIMEOUT_MS,
-} from '@tsq/protocol'
+import type { JobCall, JobChange, JobReply, JobUpdate } from '@tsq/protocol'
 
 import { plain, serversOf } from '../api/arguments.ts'
 import { AdminError } from '../api/error.ts'
 import { type Transport, TRANSPORT } from '../api/transport.ts'
 import type { AdminOptions } from '../api/types.ts'
 import { SourceError } from '../http/upstream-error.ts'
-import { EachNode } from './each-node.ts'
+import { type CallFields, callFieldsFor } from './call-fields.ts'
+import { findEntry } from './entry.ts'
 import { errorOf, failureIn, failureOfRequest, isAnswer } from './failures.ts'
 import { Following, type FollowOptions, type Watched } from './following.ts'
-import { spansNodes } from './pages.ts'
 import { SharedRequests } from './shared-requests.ts'
-import type { Answer, AskOptions } from './types.ts'
+import type { Answer } from './types.ts'
 
 const REQUEST_TIMEOUT_MS = 10_000
-/** nsqd must reply this much earlier, so that the caller learns what it was waiting for. */
-const REPLY_MARGIN_MS = 1_000
 const MAX_TOPICS = 100_000
-/** How long after an entry's silence a search does not wait for that node. That covers the pause before a retry. */
+/** How long after an entry's silence a discovery does not wait for that node. That covers the pause before a retry. */
 const SILENT_MS = 3_000
 
 interface Connected {
@@ -39,18 +29,11 @@ interface Connected {
 
 export class JobCaller {
   readonly #options: AdminOptions
-  /** The fields that are added to a call, as JSON. */
-  readonly #forAll: string
-  readonly #forEachNode: string
-  /**
-   * For a topic, a node that is likely to answer for all nodes. This is only a hint: a node that
-   * cannot do that says so, and changes nothing.
-   */
+  readonly #fields: CallFields
+  /** For a topic, the node to ask. It is forgotten when it fails or cannot answer. */
   readonly #entries = new Map<string, string>()
-  /** For a topic without an entry, the call that is asking each node. It never rejects. */
-  readonly #searches = new Map<string, Promise<unknown>>()
-  /** The topics whose last search has found no node that answers for all. */
-  readonly #spread = new Set<string>()
+  /** For a topic without an entry, the discovery that its calls wait for. */
+  readonly #finding = new Map<string, Promise<string>>()
   #connecting: Promise<Connected> | undefined
   #connected: Connected | undefined
   #discoveries = 0
@@ -60,17 +43,14 @@ export class JobCaller {
 
   constructor(options: AdminOptions) {
     const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = plain(options)
-    const timeoutMs = Math.max(requestTimeoutMs - REPLY_MARGIN_MS, Math.ceil(requestTimeoutMs / 2))
     this.#options = options
-    this.#forAll = `,"timeout_ms":${Math.min(timeoutMs, MAX_CALL_TIMEOUT_MS)}`
-    this.#forEachNode = `${this.#forAll},"each_node":true`
+    this.#fields = callFieldsFor(requestTimeoutMs)
   }
 
-  /** Names a node to ask first, which spares the topic's next call a discovery. */
+  /** Names the node to ask, which spares the topic's next call a discovery. */
   suggest(topic: string, node: string): void {
     if (this.#entries.size >= MAX_TOPICS) this.#entries.clear()
     this.#entries.set(topic, node)
-    this.#spread.delete(topic)
   }
 
   /**
@@ -80,28 +60,20 @@ export class JobCaller {
    *   is sent again if its connection turns out to be closed.
    * @throws {AdminError} if nsqd refuses the call or cannot tell.
    */
-  async ask(call: JobCall, options?: AskOptions): Promise<Answer> {
+  async ask(call: JobCall): Promise<Answer> {
     if (this.#isClosed) throw new AdminError('CLOSED', 'the connection is closed')
-    const connected = this.#connected ?? (await this.#connect())
-    const { requests, onlyNode } = connected
-    // Let one of many simultaneous calls find the entry, since each search asks every node.
-    const search = this.#searches.get(call.topic)
-    if (search !== undefined) await search
-    const node = onlyNode ?? (spansNodes(call) ? undefined : this.#entries.get(call.topic))
-    if (node === undefined) return this.#askEach(connected, call, options)
+    const { transport, requests, onlyNode } = this.#connected ?? (await this.#connect())
+    const { topic } = call
+    const node = onlyNode ?? this.#entries.get(topic) ?? (await this.#findEntry(transport, topic))
     let reply: JobReply
     try {
-      reply = await requests.send(node, call, onlyNode ? this.#forEachNode : this.#forAll)
+      reply = await requests.send(node, call, onlyNode ? this.#fields.forNode : this.#fields.forAll)
     } catch (error) {
-      this.#forgetEntry(call.topic, error)
-      const failure = failureOfRequest(error)
-      if (onlyNode !== undefined || failure.isUnsent !== true) throw errorOf([failure])
-      return this.#askEach(connected, call, options)
+      this.#forgetEntry(topic, error)
+      throw errorOf([failureOfRequest(error)])
     }
     if (isAnswer(reply)) return Object.assign(reply, { node })
-    this.#entries.delete(call.topic)
-    if (onlyNode === undefined && reply.outcome === 'unknown' && reply.scope === 'node')
-      return this.#askEach(connected, call, options)
+    this.#entries.delete(topic)
     throw errorOf([failureIn(node, reply)])
   }
 
@@ -113,14 +85,16 @@ export class JobCaller {
    */
   async follow(watch: Watched, options: FollowOptions): Promise<JobChange> {
     if (this.#isClosed) throw new AdminError('CLOSED', 'the connection is closed')
-    const { following, onlyNode } = this.#connected ?? (await this.#connect())
+    const { transport, following, onlyNode } = this.#connected ?? (await this.#connect())
     const { topic } = watch
-    const entry = onlyNode ?? this.#entries.get(topic)
-    const node = entry ?? (await this.ask(findCallOf(watch))).node!
-    const isAlone = onlyNode !== undefined || entry === undefined
+    const node = onlyNode ?? this.#entries.get(topic) ?? (await this.#findEntry(transport, topic))
     let update: JobUpdate
     try {
-      update = await following.lastUpdate(node, { ...watch, each_node: isAlone }, options)
+      update = await following.lastUpdate(
+        node,
+        { ...watch, each_node: onlyNode !== undefined },
+        options,
+      )
     } catch (error) {
       options.signal.throwIfAborted()
       this.#forgetEntry(topic, error)
@@ -142,38 +116,19 @@ export class JobCaller {
       this.#silence = { error, untilMs: performance.now() + SILENT_MS }
   }
 
-  #askEach(
-    { transport, requests }: Connected,
-    call: JobCall,
-    options: AskOptions = {},
-  ): Promise<Answer> {
-    const send = (node: string, one: JobCall): Promise<JobReply> =>
-      requests.send(node, one, this.#forEachNode)
-    const silence = this.#silence
-    const known = silence && performance.now() < silence.untilMs ? silence.error : undefined
-    const discover: Transport['discover'] = (topic) => transport.discover(topic, known)
-    const each = new EachNode(
-      known ? { ...transport, discover } : transport,
-      send,
-      call.topic,
-      this.#discoveries++,
+  #findEntry(transport: Transport, topic: string): Promise<string> {
+    return this.#finding.getOrInsertComputed(topic, () =>
+      this.#discover(transport, topic).finally(() => this.#finding.delete(topic)),
     )
-    const { topic } = call
-    const search = each.answer(call, options).then((answer) => {
-      if (each.entry !== undefined) this.suggest(topic, each.entry)
-      else this.#noteSpread(topic)
-      return answer
-    })
-    if (!this.#spread.has(topic) && !this.#searches.has(topic)) {
-      const end = (): boolean => this.#searches.delete(topic)
-      this.#searches.set(topic, search.then(end, end))
-    }
-    return search
   }
 
-  #noteSpread(topic: string): void {
-    if (this.#spread.size >= MAX_TOPICS) this.#spread.clear()
-    this.#spread.add(topic)
+  async #discover(transport: Transport, topic: string): Promise<string> {
+    const silence = this.#silence
+    const known = silence && performance.now() < silence.untilMs ? silence.error : undefined
+    const discover: Transport['discover'] = (one) => transport.discover(one, known)
+    const node = await findEntry({ ...transport, discover }, topic, this.#discoveries++)
+    this.suggest(topic, node)
+    return node
   }
 
   #connect(): Promise<Connected> {

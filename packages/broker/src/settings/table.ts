@@ -318,7 +318,7 @@ export const channelTable = {
     min: 1,
     max: 1_000,
     default: 1,
-    doc: 'with rate_scope=cluster and without replication, how many nodes get an equal share of rate. A Queue keeps it up to date',
+    doc: 'with rate_scope=cluster and without replication, how many nodes get an equal share of rate',
   }),
   holdUntilMs: holdUntil,
   isProtected: yesOrNo({

@@ -132,6 +132,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     ...(options.fastHeartbeats ? { fast_heartbeats: true } : {}),
     ...(options.declaredOnly ? { declared_only: options.declaredOnly } : {}),
     ...(options.declaredChannel ? { declared_channel: options.declaredChannel } : {}),
+    ...(options.hasSeveralNodes?.() ? { several_nodes: true } : {}),
     ...(options.checkKeys ? { check_keys: true } : {}),
     ...(options.durable ? { durable: true } : {}),
     ...(options.holder && {
@@ -156,6 +157,8 @@ export interface Extensions {
   readonly fastHeartbeats?: boolean
   readonly declaredOnly?: 'all' | 'jobs' | undefined
   readonly declaredChannel?: string | undefined
+  /** Asked at each connection, since a pool's nodes change. */
+  readonly hasSeveralNodes?: (() => boolean) | undefined
   readonly durable?: boolean
   readonly checkKeys?: boolean
   /** Requests leases, for this connection of this holder. */

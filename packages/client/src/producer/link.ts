@@ -24,7 +24,7 @@ const RECHECK_GRACE_MS = 250
 
 export interface LinkHost {
   readonly options: ProducerSettings &
-    Pick<Extensions, 'partitionTags' | 'fastHeartbeats' | 'numberedBatches'>
+    Pick<Extensions, 'partitionTags' | 'fastHeartbeats' | 'numberedBatches' | 'hasSeveralNodes'>
   readonly reporter: Reporter<ProducerEvents>
   /** Called with the result of a publish. `error` is undefined if nsqd responded `OK`. */
   onResult(link: Link, publish: Publish, error: Error | undefined): void

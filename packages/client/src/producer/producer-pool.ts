@@ -107,7 +107,11 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     })
     const waitsForPartitions = WAITS_FOR_PARTITIONS in options
     this.#router = new PoolRouter(settings, this.#nodes, wake, waitsForPartitions)
-    this.#queue = new SendQueue(settings, reporter, this.#router)
+    // nsqd refuses jobs that this pool would spread over the logs of several nodes.
+    const hasSeveralNodes = (): boolean =>
+      settings.declaredOnly === 'jobs' && this.#nodes.links.length > 1
+    const ofLinks = { ...settings, hasSeveralNodes }
+    this.#queue = new SendQueue(ofLinks, reporter, this.#router)
     this.#json = new JsonCalls(this.#queue, tracedCalls(this.#queue, undefined))
     this.#nodes.start()
   }

@@ -77,7 +77,7 @@ export function settingsUnder(topic: Topic, channel: ChannelName | undefined): C
 /**
  * Names the values of an applied change that lack their effect.
  *
- * @param knowsNodeCount whether the sender keeps `rate_nodes` up to date.
+ * @param knowsNodeCount true for a queue, which is on one node unless it is replicated.
  */
 export function warningsAfter(
   { broker }: AdminHost,

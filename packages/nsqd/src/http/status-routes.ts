@@ -38,6 +38,7 @@ export const FEATURES = [
   'declare_dry_run',
   'create_with',
   'queues',
+  'several_nodes',
   'settings_copy',
   'settings_dry_run',
   'leases',

@@ -1,5 +1,6 @@
 // Hot: every command and every delivery of a connection passes through here.
 
+import { severalNodesReason } from '@tsq/admin/queue-settings'
 import {
   type AckWaiter,
   type Broker,
@@ -320,6 +321,8 @@ export class Session
   /** A job from the outbox is stored only once its topic has the settings for it. */
   admitJob(topic: string, source: Buffer, start: number, end: number): boolean {
     this.#checkDeclared(topic)
+    if (this.identity.hasSeveralNodes && this.#host.topic(topic as TopicName).router === undefined)
+      throw new ProtocolError('E_UNDECLARED', severalNodesReason(topic))
     const preparing = this.#host.prepareForJob?.(topic, source, start, end)
     if (preparing !== undefined) this.#retryAfter(preparing, 'E_PUB_FAILED', 'PUB_EXT')
     return preparing === undefined

@@ -184,6 +184,16 @@ test('a declared queue is replicated and partitioned, unless it states a lower l
   assert.deepEqual([local.durability, local.settings.partitions], ['synced', 0])
 })
 
+test('a queue whose connection has several nodes must be replicated', async () => {
+  const { timeline, node, put } = await threeNodes()
+  const target = `/channel/declare?topic=${TOPIC}&channel=c&queue=true&several_nodes=true`
+  const body = '{"settings":{"durability":"synced"}}'
+  const { status, text } = await timeline.wait(new SimulatedApi(node).request('PUT', target, body))
+  assert.deepEqual([status, node.broker.find(TOPIC)], [409, undefined])
+  assert.match(text, /SEVERAL_NODES.*name one node, or replicate/)
+  assert.equal((await put(target, {})).durability, 'replicated')
+})
+
 test('the first event raises its topic', async () => {
   const { timeline, node } = await withBacklog(1)
   await timeline.wait(

@@ -181,19 +181,6 @@ test('concurrent declarations on three nodes all take effect, and none looks lik
   }
 })
 
-test('nodes without replication are told how many of them share a rate', async (t) => {
-  const all = [await runNsqd(t), await runNsqd(t)]
-  const declare = async (count: number, settings = {}) => {
-    await adminOf(t, all.slice(0, count)).declare('t', 'c', { settings, version: 3 - count })
-    const { nodes } = await adminOf(t, all).channelSettings('t', 'c')
-    return nodes.map((node) => node.settings['rate_nodes'])
-  }
-  assert.deepEqual(await declare(1, { rate: 10, rate_scope: 'cluster' }), ['1'])
-  assert.deepEqual(await declare(2, { rate: 10, rate_scope: 'cluster' }), ['2', '2'])
-  // An application that was given one address does not know of the other nodes.
-  assert.deepEqual(await declare(1), ['2', '2'])
-})
-
 test('a setting of the topic has one version, whichever channel declares it', async (t) => {
   const { admin } = await withAdmin(t)
   const declare = async (channel: string, history: string | null, version?: number) => {

@@ -13,8 +13,7 @@ import { TOPIC } from '../cluster/simulation/clients.ts'
 import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
 import { CHANNEL, publishTo } from '../cluster/support.ts'
 import { call } from '../support/http.ts'
-import { runNsqd } from '../support/nsqd.ts'
-import { adminOf, withAdmin } from './support.ts'
+import { withAdmin } from './support.ts'
 
 async function queueOn(t: TestContext, options = {}) {
   const { admin, nsqd } = await withAdmin(t, options)
@@ -54,34 +53,6 @@ test("the configuration's scope wins without a warning, and an ephemeral channel
   const declared = await admin.declare('t', 'c', { settings: { rate: 5, ...REQUIRED } })
   assert.deepEqual([declared.settings['rate_scope'], declared.warnings], ['node', []])
   assert.equal(await (await queueOn(t)).declare({ rate: 5 }, 'c#ephemeral'), 'node')
-})
-
-for (const channel of ['c', undefined]) {
-  test(`an operator's rate for the ${channel ? 'channel' : 'topic'} of a queue is divided among nodes without replication`, async (t) => {
-    const admin = adminOf(t, [await runNsqd(t), await runNsqd(t)])
-    await admin.declare('t', 'c', { settings: { max_attempts: 3, ...REQUIRED } })
-    await admin.createChannel('t', 'plain')
-    const { warnings } = await (channel === undefined
-      ? admin.setTopicSettings('t', { rate: '10/h' })
-      : admin.setChannelSettings('t', channel, { rate: '10/h' }))
-    await admin.setChannelSettings('t', 'plain', { rate: '10/h' })
-    const scopes = async (name: string) =>
-      (await admin.channelSettings('t', name)).nodes.map(
-        ({ settings }) => `${settings['rate_scope']} ${settings['rate_nodes']}`,
-      )
-    assert.deepEqual(warnings, [])
-    assert.deepEqual(await scopes('c'), ['cluster 2', 'cluster 2'])
-    assert.deepEqual(await scopes('plain'), ['node 1', 'node 1'])
-    await admin.declare('t', 'c', { settings: { rate_scope: 'node', ...REQUIRED } })
-    assert.deepEqual(await scopes('c'), ['node 2', 'node 2'])
-  })
-}
-
-test('a declared rate is divided among nodes without replication', async (t) => {
-  const admin = adminOf(t, [await runNsqd(t), await runNsqd(t)])
-  await admin.declare('t', 'c', { settings: { rate: '10/h', ...REQUIRED } })
-  for (const { settings } of (await admin.channelSettings('t', 'c')).nodes)
-    assert.deepEqual([settings['rate_scope'], settings['rate_nodes']], ['cluster', '2'])
 })
 
 for (const partitions of [6, 0]) {

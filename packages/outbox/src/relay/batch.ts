@@ -1,14 +1,18 @@
 // Publishes one batch of rows: keys in parallel, and each key's next row only after the previous one's OK.
 
-import { ArgumentError, IdTakenError, type PublishOptions, ServerError } from '@tsq/client'
+import {
+  ArgumentError,
+  IdTakenError,
+  type ProducerPool,
+  type PublishOptions,
+  ServerError,
+} from '@tsq/client'
 import { encodeHeaders, ID_TAKEN, RawJson, SKIP_HEADER, withLimitHint } from '@tsq/protocol'
 
 import type { Failure, Row } from '../sql/table.ts'
-import type { JobRouter } from './job-router.ts'
 import type { Limits } from './limits.ts'
 import { ROUTING_KEY, RowOrder, type TopicFacts } from './row-order.ts'
 import { planLanes } from './superseding.ts'
-import type { Publisher, Send } from './topic-route.ts'
 
 /** nsqd's refusals of the message itself. Any other error is about the topic, the node or the relay's permissions. */
 const INVALID_MESSAGE_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_BAD_TOPIC'])
@@ -20,6 +24,8 @@ const KEY_UNUSED = /the key orders nothing/
 const TOO_BIG = /message too big \d+ > (\d+)/
 
 const TAKEN = `${ID_TAKEN}: the id is taken by a message with other content or another due time; give the row another id, or add the header ${SKIP_HEADER} to skip it, ##replace to replace the pending job, or ##reuse if the id is free once its job has ended`
+
+type Publisher = Pick<ProducerPool, 'publish'>
 
 /** A row that is in neither list stays in the outbox. */
 export interface BatchResult {
@@ -34,7 +40,6 @@ export interface BatchResult {
 export interface BatchOptions {
   readonly maxMessageBytes: number
   readonly limits: Limits
-  readonly router?: Pick<JobRouter, 'route'> | undefined
   readonly topics?: TopicFacts | undefined
   /** When it is aborted, no further row is sent. */
   readonly stopping: AbortSignal
@@ -96,7 +101,7 @@ class Batch {
   }
 
   async #publishInOrder(lane: readonly Row[], topic: AbortController): Promise<void> {
-    const { limits, stopping, router } = this.#options
+    const { limits, stopping } = this.#options
     for (const row of lane) {
       if (topic.signal.aborted || stopping.aborted) return
       // A deferred message is exempt from its key's order, so the key's later rows continue.
@@ -107,17 +112,12 @@ class Batch {
       try {
         const options = optionsOf(row, controller.signal)
         const body = (row.body ?? row.bytes)!
-        const send: Send = (node) =>
-          node?.publish(row.topic, body, options) ??
-          this.#order.publish(row, (routingKey) => {
-            const routed = { ...options, [ROUTING_KEY]: routingKey }
-            return this.#producer.publish(row.topic, body, routingKey ? routed : options)
-          })
-        const isHeld = (await (router?.route(row, send) ?? send())) === false
-        if (!isHeld) {
-          this.#result.published.push(row)
-          limits.acceptedBytes = Math.max(limits.acceptedBytes, row.size)
-        }
+        await this.#order.publish(row, (routingKey) => {
+          const routed = { ...options, [ROUTING_KEY]: routingKey }
+          return this.#producer.publish(row.topic, body, routingKey ? routed : options)
+        })
+        this.#result.published.push(row)
+        limits.acceptedBytes = Math.max(limits.acceptedBytes, row.size)
       } catch (error) {
         if (error === controller.signal.reason) this.#setAsideForSize(row)
         else this.#onFailed(row, error as Error, topic)

@@ -8,7 +8,6 @@ import { AdminError, type AdminOptions } from '@tsq/admin/api'
 import { ClosedError, Producer, ProducerPool, type ProducerPoolOptions } from '@tsq/client'
 import { asError } from '@tsq/protocol'
 
-import { httpLoginOf, type RouterServers, routerServersOf } from './job-router.ts'
 import { POOL_DEFAULTS, PRODUCER_DEFAULTS, type RelayContext } from './relay.ts'
 import { TopicCheck } from './topic-check.ts'
 import type { EmbeddedBroker, OutboxRelayOptions } from './types.ts'
@@ -19,13 +18,12 @@ const RETRY_MS = 1_000
 const STILL_FAILING = Symbol.for('tsq.stillFailing')
 
 export class Destination {
-  /** These two are replaced once the servers behind a `connection` have responded. */
+  /** Replaced once the servers behind a `connection` have responded. */
   topicCheck = new TopicCheck(
     undefined,
     () => 0,
     () => {},
   )
-  servers: RouterServers | undefined
   readonly #given: OutboxRelayOptions
   readonly #producerOptions: Omit<ProducerPoolOptions, 'nsqd' | 'lookupd'>
   readonly #warn: (text: string) => void
@@ -86,11 +84,7 @@ export class Destination {
     const asked = nsqdHttp === undefined ? lookupd && { lookupd } : { nsqd: nsqdHttp }
     const login = httpLoginOf(options)
     this.#use(pool, asked ? { ...asked, ...login } : undefined)
-    this.servers = routerServersOf(pool, options, nsqdHttp)
-    if (!asked)
-      this.#warn(
-        'cannot check that topics deduplicate without the option nsqdHttp, nor find the node of a job to cancel or replace',
-      )
+    if (!asked) this.#warn('cannot check that topics deduplicate without the option nsqdHttp')
   }
 
   async #locate(connection: RemoteConnection): Promise<void> {
@@ -116,7 +110,6 @@ export class Destination {
     const options = { ...POOL_DEFAULTS, ...own, ...client, tls: client.tls ?? own.tls }
     const pool = new ProducerPool(options)
     this.#use(pool, admin)
-    this.servers = routerServersOf(pool, options)
     const follow = (): void =>
       recheck?.((to) => {
         if (!this.#closing.signal.aborted) pool.moveTo(to)
@@ -133,6 +126,18 @@ export class Destination {
       (topic, text) => this.#warn(`${topic}: ${text}`),
     )
   }
+}
+
+/** How a relay with these options of its producer logs in over HTTP. With any TLS, its secret needs TLS there too. */
+function httpLoginOf({
+  authSecret,
+  tls,
+  lookupdTls,
+}: Pick<ProducerPoolOptions, 'authSecret' | 'tls' | 'lookupdTls'>): Pick<
+  AdminOptions,
+  'authSecret' | 'tls'
+> {
+  return { authSecret, tls: lookupdTls ?? (tls === true ? {} : tls || undefined) }
 }
 
 function isBroker(value: unknown): value is EmbeddedBroker {

@@ -33,9 +33,6 @@ export async function startInProcess(given: PlainTimes<OutboxRelayOptions>): Pro
       get topicCheck() {
         return destination.topicCheck
       },
-      get servers() {
-        return destination.servers
-      },
     })
   } catch (error) {
     await destination.close()

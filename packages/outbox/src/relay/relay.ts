@@ -10,7 +10,6 @@ import { type BatchResult, publishBatch } from './batch.ts'
 import { ineffective, OutboxDatabaseError } from '../sql/database-error.ts'
 import { OutboxSession } from '../sql/session.ts'
 import { type Backlog, BATCH_ROWS, type Filter, OutboxTable, type Row } from '../sql/table.ts'
-import { JobRouter, type RouterServers } from './job-router.ts'
 import { Limits } from './limits.ts'
 import type { TopicFacts } from './row-order.ts'
 import { mayHaveLaterSuccessor, supersedes } from './superseding.ts'
@@ -61,8 +60,6 @@ export interface RelayContext {
   readonly producer: Pick<ProducerPool, 'publish'> & Pick<TopicFacts, 'isPartitioned'>
   readonly isConnected: () => boolean
   readonly topicCheck: TopicCheck
-  /** Undefined with a single nsqd, or without HTTP addresses. */
-  readonly servers: RouterServers | undefined
   readonly logger: Logger
 }
 
@@ -73,7 +70,6 @@ export class Relay {
   /** The topics whose last publish failed, and when. Their rows wait; those of other topics pass. */
   readonly refusedAt = new Map<string, number>()
   readonly #context: RelayContext
-  #jobRouter: JobRouter | undefined
   readonly #stopping = new AbortController()
   readonly #abandoning = new AbortController()
   #backlog = UNKNOWN
@@ -133,12 +129,6 @@ export class Relay {
     this.#context = context
   }
 
-  /** The servers may become known only after the start. */
-  get #router(): JobRouter | undefined {
-    const { servers } = this.#context
-    return (this.#jobRouter ??= servers && new JobRouter(servers, (text) => this.warn(text)))
-  }
-
   /** NaN while PostgreSQL cannot be read. */
   get backlog(): Backlog {
     return this.#isUnresponsive() ? UNKNOWN : this.#backlog
@@ -163,7 +153,7 @@ export class Relay {
     const forPostgres = setTimeout(() => void this.#session.disconnect(), 2 * CLOSE_STEP_MS)
     try {
       await this.#loops
-      await Promise.all([this.#session[Symbol.asyncDispose](), this.#jobRouter?.close()])
+      await this.#session[Symbol.asyncDispose]()
     } finally {
       clearTimeout(forNsqd)
       clearTimeout(forPostgres)
@@ -238,8 +228,6 @@ export class Relay {
     }
 
     await this.#tryNextTopic()
-    // Rows may have been superseded while they were held.
-    if (this.#router?.release() === true) this.#prunedThrough = -1n
     const now = performance.now()
     // The map is in the order of refusal.
     const waiting = [...this.refusedAt]
@@ -256,7 +244,6 @@ export class Relay {
     const result = await publishBatch(producer, rows, {
       maxMessageBytes,
       limits: this.#limits,
-      router: this.#router,
       topics: {
         orderPointersOf: (topic) => this.#context.topicCheck.orderPointersOf(topic),
         isPartitioned: (topic) => producer.isPartitioned(topic),
@@ -306,12 +293,7 @@ export class Relay {
 
   #filter(exceptTopics: readonly string[]): Filter {
     const maxRowBytes = this.#context.options.maxMessageBytes
-    return {
-      maxRowBytes,
-      exceptTopics,
-      exceptRows: this.#router?.heldRows ?? [],
-      limits: this.#limits,
-    }
+    return { maxRowBytes, exceptTopics, limits: this.#limits }
   }
 
   /** Returns undefined if it had to set rows aside first. */
@@ -376,7 +358,6 @@ export class Relay {
   #setActive(isActive: boolean): void {
     this.isActive = isActive
     this.refusedAt.clear()
-    this.#router?.reset()
     this.#limits = new Limits()
     this.#prunedThrough = -1n
     const how = this.#session.isPooled ? ' through a pooler' : ''

@@ -62,8 +62,7 @@ export class RowOrder {
     const { topic } = row
     const facts = this.#facts
     if (facts === undefined || row.key !== null) return send(undefined)
-    // Without partitions, only the node of a job's id knows that job.
-    if (this.#keyedTopics.has(topic)) return send(isJob(row) ? undefined : this.#bodyKeys.get(row))
+    if (this.#keyedTopics.has(topic)) return send(this.#bodyKeys.get(row))
     // The topic may have an order that the relay cannot see. Any node serves a partitioned topic, and
     // one connection keeps the order of all rows. The first acknowledgement tells whether it is one.
     const routed = (): Promise<T> => send(facts.isPartitioned(topic) ? topic : undefined)
@@ -74,8 +73,4 @@ export class RowOrder {
     this.#firstPublishes.set(topic, sent)
     return sent
   }
-}
-
-function isJob({ headers }: Row): boolean {
-  return headers !== null && ['##once', '##replace', '##cancel'].some((name) => name in headers)
 }

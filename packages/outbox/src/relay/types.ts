@@ -32,7 +32,7 @@ export interface OutboxRelayOptions {
   readonly nsqd?: string | URL | readonly (string | URL)[] | EmbeddedBroker | undefined
   /** nsqlookupd to discover nsqd from. */
   readonly lookupd?: string | URL | readonly (string | URL)[] | undefined
-  /** The HTTP address of each `nsqd`, to check that topics deduplicate and to find the node of a job. */
+  /** The HTTP address of each `nsqd`, to check that topics deduplicate. */
   readonly nsqdHttp?: string | URL | readonly (string | URL)[] | undefined
   /** How often to look for new rows while the outbox is empty; 100 by default. */
   readonly pollIntervalMs?: number | TemporalDuration | undefined

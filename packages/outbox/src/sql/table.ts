@@ -42,8 +42,6 @@ export interface Failure {
 export interface Filter {
   readonly maxRowBytes: number
   readonly exceptTopics: readonly string[]
-  /** By `seq`. */
-  readonly exceptRows: readonly string[]
   /** Leaves out the rows that are due later than this, except those that never are. */
   readonly limits: DelayLimits
 }
@@ -209,14 +207,13 @@ export class OutboxTable {
   }
 
   /** A query for the next batch, without parameters, which a DO block cannot take. */
-  #batch({ exceptTopics, exceptRows, limits }: Filter): string {
-    const isFree = `AND seq NOT IN (SELECT unnest('{${exceptRows.join()}}'::bigint[]))`
+  #batch({ exceptTopics, limits }: Filter): string {
     return `SELECT * FROM (
         SELECT *, sum(size) OVER (ORDER BY seq) - size AS before FROM (
           SELECT seq, ${MESSAGE_COLUMNS}, coalesce(${BODY_SIZE}, 0) + coalesce(octet_length(headers::text), 0) AS size
           FROM ${this.#outbox} WHERE topic <> ALL(${textArray(exceptTopics)})
             AND (deliver_at > ${latestDueTime(limits)} AND isfinite(deliver_at)) IS NOT TRUE
-            AND ${this.#session.isLockedTable} ${exceptRows.length > 0 ? isFree : ''}
+            AND ${this.#session.isLockedTable}
           ORDER BY seq LIMIT ${BATCH_ROWS}) AS oldest
       ) AS sized WHERE before < ${BATCH_BYTES}`
   }

@@ -1,6 +1,6 @@
 // What a queue makes of a request that has failed.
 
-import { AdminError, type AdminResult, lacksOnlyDeparted } from '@tsq/admin/api'
+import { AdminError, type AdminResult } from '@tsq/admin/api'
 import type { HttpErrorCode } from '@tsq/daemon/error-codes'
 
 /** The codes with which nsqd refuses a request for a topic that lacks the queue's settings. */
@@ -11,8 +11,18 @@ export class Unsettled extends Error {
   override readonly name = 'Unsettled'
 }
 
+/** Whether a node has refused the queue's connection, because that has other nodes too. */
+export function isSeveralNodes({ code }: { readonly code: string }): boolean {
+  return code === 'SEVERAL_NODES'
+}
+
 /** The error for a result that cannot be trusted, because some nodes have failed. */
 export function failureOf(result: AdminResult): AdminError {
+  const spread = result.failed.find(isSeveralNodes)
+  if (spread !== undefined) {
+    const hint = 'To name an nsqd that gossips, give its tcpAddress too'
+    return new AdminError('NOT_SUPPORTED', `${spread.message}. ${hint}`, result)
+  }
   const reasons = result.failed.map(({ node, message }) => `${node}: ${message}`)
   const { nodes, failed } = result
   const isInvalid =
@@ -26,12 +36,6 @@ export function failureOf(result: AdminResult): AdminError {
 export function complete<R extends AdminResult>(result: R): R {
   if (!result.ok) throw failureOf(result)
   return result
-}
-
-/** An error handler for a request that can do without the nodes that have left discovery. */
-export function ignoreDeparted(error: unknown): undefined {
-  if (lacksOnlyDeparted(error)) return undefined
-  throw error
 }
 
 /**
@@ -52,12 +56,4 @@ export function isUndeclared(error: unknown): boolean {
   if (!(error instanceof AdminError)) return false
   if (error.code === 'TOPIC_NOT_FOUND' || error.code === 'CHANNEL_NOT_FOUND') return true
   return error.result?.failed.some(({ code }) => UNDECLARED.has(code)) === true
-}
-
-/**
- * Whether the request failed only at stopped nodes that have been away for `limitMs`. Counting from
- * the departure keeps a node that is lost for good from delaying every call.
- */
-export function hasStayedAway(error: unknown, limitMs: number): boolean {
-  return lacksOnlyDeparted(error) && error.result.failed.every(({ awayMs }) => awayMs! >= limitMs)
 }

@@ -24,8 +24,11 @@ export interface Servers extends ConnectedServers {
   checkRelease(): Promise<void>
 }
 
-export async function serversOf(connection: RemoteConnection): Promise<Servers> {
-  const servers = await serversAt(connection)
+export async function serversOf(
+  connection: RemoteConnection,
+  needsAllNodes: boolean,
+): Promise<Servers> {
+  const servers = await serversAt(connection, {}, needsAllNodes)
   return {
     ...servers,
     client: { ...servers.client, ...PROMPT },

@@ -70,17 +70,25 @@ export class SharedConnection {
    * Adds a user, who must call {@link leave} with the same name. An embedded broker has no sockets,
    * and is not shared.
    */
-  static async join(connection: QueueConnection, name: string): Promise<SharedConnection> {
+  static async join(
+    connection: QueueConnection,
+    name: string,
+    isForEvents: boolean,
+  ): Promise<SharedConnection> {
     if (isEmbedded(connection)) return new SharedConnection(connection).#add(name)
     const { fieldsOf, serversOf } = await import('./servers.ts')
     // A connection file is read first, because its secret may have changed.
     const fields = fieldsOf(connection)
-    const identity = identityOf(fields)
+    // For a queue, `tcpAddress` names one node of a fleet. Events are on all of them.
+    const needsAllNodes = isForEvents && fields.tcpAddress !== undefined
+    const identity = identityOf({ ...fields, needsAllNodes })
     const forget = (): void => void connections.delete(identity)
     for (;;) {
       let opening = connections.get(identity)
       if (opening === undefined) {
-        opening = serversOf(fields).then((servers) => new SharedConnection(servers, forget))
+        opening = serversOf(fields, needsAllNodes).then(
+          (servers) => new SharedConnection(servers, forget),
+        )
         opening.catch(forget)
         connections.set(identity, opening)
       }

@@ -6,7 +6,7 @@ import { isTemporary } from '@tsq/admin/api'
 import { ClosedError, QueueTimeoutError } from '@tsq/client'
 import { backoffMs, systemTimers, withTimeout } from '@tsq/daemon'
 
-import { hasStayedAway, Unsettled } from './failures.ts'
+import { Unsettled } from './failures.ts'
 
 export const BACKOFF = { firstMs: 100, maxMs: 2_000 }
 
@@ -37,7 +37,6 @@ export class Waits {
   async beforeRetry(error: unknown, retries: number, startMs: number): Promise<void> {
     const isUnsettled = error instanceof Unsettled
     if (!isUnsettled && !isTemporary(error)) throw error
-    if (hasStayedAway(error, this.timeoutMs)) throw error
     const pauseMs = backoffMs(BACKOFF, retries)
     if (performance.now() + pauseMs > startMs + this.timeoutMs)
       throw isUnsettled ? new QueueTimeoutError(this.timeoutMs, { cause: error }) : error

@@ -41,7 +41,7 @@ export const relayOptions = defineOptions({
   nsqdHttpAddresses: addressList({
     flag: 'nsqd-http-address',
     group,
-    doc: 'HTTP address of each --nsqd-tcp-address, to check that topics deduplicate and to find the node of a job',
+    doc: 'HTTP address of each --nsqd-tcp-address, to check that topics deduplicate',
   }),
   nsqdSecretFile: nsqdSecretOption({ group }),
   connectionFile: connectionOption({

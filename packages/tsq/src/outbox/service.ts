@@ -12,13 +12,7 @@ import {
   versionText,
 } from '@tsq/daemon'
 import type { Service } from '@tsq/daemon/command'
-import {
-  POOL_DEFAULTS,
-  PRODUCER_DEFAULTS,
-  Relay,
-  routerServersOf,
-  TopicCheck,
-} from '@tsq/outbox/relay'
+import { POOL_DEFAULTS, PRODUCER_DEFAULTS, Relay, TopicCheck } from '@tsq/outbox/relay'
 import { VERSION } from '@tsq/protocol'
 import { connectionOptionsOf, httpTlsOf } from '@tsq/tools'
 
@@ -77,10 +71,7 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
   producer.on('error', ({ message }) => (running ?? logger).warn(message))
   const { lookupd, nsqdHttp } = cluster
   const canCheck = lookupd.length + nsqdHttp.length > 0
-  if (!canCheck)
-    logger.warn(
-      'cannot check that topics deduplicate without --nsqd-http-address, nor find the node of a job to cancel or replace',
-    )
+  if (!canCheck) logger.warn('cannot check that topics deduplicate without --nsqd-http-address')
   const servers = nsqdHttp.length > 0 ? { nsqd: nsqdHttp } : { lookupd }
   const topicCheck = new TopicCheck(
     canCheck
@@ -94,14 +85,7 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
     (topic, text) => logger.child({ topic }).warn(text),
   )
   const isConnected = (): boolean => producer.nodes.some((node) => node.isConnected)
-  const context = {
-    options,
-    producer,
-    isConnected,
-    topicCheck,
-    logger,
-    servers: routerServersOf(producer, poolOptions, nsqdHttp),
-  }
+  const context = { options, producer, isConnected, topicCheck, logger }
   const started = (running = await Relay.start(context))
   const routes = [...probeRoutes(() => started.whyNotReady()), relayMetrics(started).route()]
   const address = options.httpAddress

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { AdminError, type AdminOptions, isTemporary } from '@tsq/admin/api'
+import { Admin, AdminError, type AdminOptions, isTemporary, searchJob } from '@tsq/admin/api'
 import {
   type FollowOptions,
   type FollowSteps,
@@ -11,7 +11,7 @@ import {
   type Watched,
 } from '@tsq/admin/calls'
 import { backoffMs, systemTimers, withTimeout } from '@tsq/daemon'
-import { isPendingState, type JobChange } from '@tsq/protocol'
+import { findCallOf, isPendingState, type JobChange } from '@tsq/protocol'
 
 /** How long no nsqd may be able to answer for the job. */
 export const OUTAGE_MS = 30_000
@@ -29,38 +29,39 @@ export async function followJob(
   watch: Watched,
   { timeoutMs, onChange }: Wait,
 ): Promise<JobChange | undefined> {
-  const caller = new JobCaller(options)
+  using admin = new Admin(options)
   const ending = new AbortController()
   const { signal } = ending
   try {
-    const steps = stepsOf(caller, signal, options.onWait)
+    const steps = stepsOf(admin, options, signal)
     const last = followToEnd(steps, watch, { signal, onChange })
     return await (timeoutMs === 0
       ? last
       : withTimeout(systemTimers, timeoutMs, last, () => undefined))
   } finally {
     ending.abort()
-    caller.close()
   }
 }
 
-function stepsOf(
-  caller: JobCaller,
-  signal: AbortSignal,
-  onWait: AdminOptions['onWait'],
-): FollowSteps {
+function stepsOf(admin: Admin, servers: AdminOptions, signal: AbortSignal): FollowSteps {
+  const { onWait } = servers
   let reportedSinceMs: number | undefined
   return {
-    follow: (watch, options) => caller.follow(watch, options),
+    // In a fleet without replication, only the node that has a message can watch it.
+    async follow(watch, options) {
+      const { asked } = await searchJob(admin, findCallOf(watch))
+      const caller = new JobCaller({ ...servers, lookupd: undefined, nsqd: asked })
+      return caller.follow(watch, options).finally(() => caller.close())
+    },
     async beforeRetry(error, retries, sinceMs) {
       signal.throwIfAborted()
-      if (!isOutage(error) || performance.now() - sinceMs >= OUTAGE_MS) throw explained(error)
+      if (!isOutage(error) || performance.now() - sinceMs >= OUTAGE_MS) throw error
       if (sinceMs !== reportedSinceMs) onWait?.(error.message)
       reportedSinceMs = sinceMs
       await sleep(backoffMs(BACKOFF, retries), undefined, { signal })
     },
     isPending: (find) =>
-      caller.ask(find).then(
+      searchJob(admin, find).then(
         ({ job }) => isPendingState(job?.state),
         (error: unknown) => {
           if (isOutage(error)) return false
@@ -72,12 +73,4 @@ function stepsOf(
 
 function isOutage(error: unknown): error is AdminError {
   return isTemporary(error) && ['INCOMPLETE', 'UNREACHABLE'].includes((error as AdminError).code)
-}
-
-function explained(error: unknown): unknown {
-  const failed = (error instanceof AdminError && error.result?.failed) || []
-  const nsq = failed.find(({ code }) => code === 'NOT_FOUND')
-  if (nsq === undefined) return error
-  const text = `${nsq.node} cannot watch jobs; replace NSQ's nsqd with tsq's`
-  return new AdminError('NOT_SUPPORTED', text)
 }

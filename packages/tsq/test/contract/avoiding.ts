@@ -111,9 +111,8 @@ export function withIdsAndKeysOnOneNode(script: Script, { layout }: Traits): Scr
     if (step.call === 'runSchedule' && orderBy) return []
     return [step.call === 'nodeDown' && layout === 'replicated' ? { ...step, how: 'stop' } : step]
   })
-  // An add with children asks every node for its id.
-  const needsItsNode = ({ id, children }: NewMessage): boolean =>
-    orderBy !== undefined || children !== undefined || !id.startsWith('only-')
+  const needsItsNode = ({ id }: NewMessage): boolean =>
+    orderBy !== undefined || !id.startsWith('only-')
   return withAllNodesUp(withOneKeyPerId({ ...script, orderBy, steps }), (step) =>
     messagesOf(step).some(needsItsNode),
   )

@@ -14,7 +14,7 @@ import {
   withoutSettings,
 } from './avoiding.ts'
 import { isDelivery, messagesOf, type Script } from './script.ts'
-import type { Traits } from './setup.ts'
+import { isUnpartitioned, type Traits } from './setup.ts'
 
 export interface Difference {
   /** The cells of its row in the manual. */
@@ -29,8 +29,6 @@ export interface Difference {
 
 const LIMITS = ['max_depth', 'max_dead']
 const hasSeveralNodes = ({ layout }: Traits): boolean => layout !== 'one node'
-const isUnpartitioned = ({ layout }: Traits): boolean =>
-  layout === 'replicated' || layout === 'independent'
 
 export const DIFFERENCES: readonly Difference[] = [
   {
@@ -105,8 +103,7 @@ export const DIFFERENCES: readonly Difference[] = [
     where: 'Several nodes without partitions',
     what: 'The messages of a node that is down wait until the node returns, or until another node adopts them. A call whose result depends on those messages says that it cannot tell',
     appliesTo: isUnpartitioned,
-    // A wait for a result says so only by its timeout.
-    avoid: (script) => withAllNodesUp(script, (step) => isDelivery(step) || step.call === 'result'),
+    avoid: (script) => withAllNodesUp(script, isDelivery),
   },
   {
     where: 'After a restart or a failover',

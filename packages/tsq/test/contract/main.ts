@@ -6,10 +6,10 @@ import { longRunSeed, parseNumber } from '@tsq/testing'
 import { shrink } from '@tsq/testing/simulation'
 
 import { scriptOf } from './generator.ts'
-import type { Step } from './script.ts'
+import { isOfQueue, type Step } from './script.ts'
 import { findMismatch, type Mismatch } from './simulated/play.ts'
 import { preload } from './simulated/preload.ts'
-import { type Kind, SETUPS, setupsOf } from './simulated/setups.ts'
+import { type Kind, QUEUE_SETUPS, SETUPS, setupsOf } from './simulated/setups.ts'
 import { withGrowing } from './simulated/growing.ts'
 
 const MAX_FAILURES = Number(process.env['TSQ_FAILURES'] ?? 1)
@@ -40,6 +40,7 @@ let failures = 0
 for (let seed = first; seed < first + count; seed++) {
   const script = scriptOf(seed)
   for (const name of names.length > 0 ? names : setupsOf(seed)) {
+    if (isOfQueue(script) && !(name in QUEUE_SETUPS)) continue
     const played = SETUPS[name]!.grows ? withGrowing(script) : script
     const mismatch = await findMismatch(played, SETUPS[name]!).catch((cause: unknown) => {
       throw new Error(`seed ${seed} has failed on ${name}`, { cause })

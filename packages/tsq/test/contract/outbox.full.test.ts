@@ -26,7 +26,7 @@ function testSetups(
   options: QueueOptions<string>,
   play: (stage: Stage) => Promise<void>,
 ): void {
-  for (const name of ['one node', 'embedded', 'partitioned', 'independent']) {
+  for (const name of ['one node', 'embedded', 'partitioned']) {
     test(`${title}: ${name}`, () => {
       const process = new Process(1)
       return process.run(async () => {
@@ -72,8 +72,7 @@ testSetups('its priority applies', {}, async ({ queue, send, sleep }) => {
   const seen: string[] = []
   queue.work(({ data }) => sleep(1_000).then(() => seen.push(data)))
   await sleep(12_000)
-  // A worker takes turns among nodes, and needs a few seconds to get jobs from all of them.
-  assert.ok(seen.slice(0, 10).includes('urgent'), seen.join())
+  assert.equal(seen[0], 'urgent')
 })
 
 testSetups('with ##after it waits for a running job', {}, async ({ queue, send, sleep }) => {

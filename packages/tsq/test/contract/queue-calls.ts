@@ -95,10 +95,9 @@ export class QueueCalls {
   }
 
   async #declare(attempts: number, version: number): Promise<Answer> {
-    const { topic, queue: connection, outbox: db, layout } = this.#setup
+    const { topic, queue: connection, outbox: db } = this.#setup
     const { orderBy, settings } = this.#script
     const { retry, fair_by: fairBy, keep_finished: keepFinished, ...others } = { ...settings }
-    if (layout === 'replicated') others['partitions'] = 0
     const queue = new Queue<Data>(topic, {
       ...({ retry, fairBy, keepFinished } as object),
       connection,

@@ -11,6 +11,11 @@ export interface Traits {
   readonly hasFaults: boolean
 }
 
+/** Whether each of several nodes has its own log of a topic. */
+export function isUnpartitioned({ layout }: Traits): boolean {
+  return layout === 'replicated' || layout === 'independent'
+}
+
 export interface Setup extends Pick<Traits, 'layout'> {
   /** Also the name of the outbox table. */
   readonly topic: string

@@ -1,4 +1,4 @@
-// What a queue on nodes without replication knows of a node that discovery does not list.
+// What `Admin` knows, on nodes without replication, of a node that discovery does not list.
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -90,41 +90,15 @@ test('after a restart of nsqlookupd, a job on a node that has yet to register is
   using admin = new Admin({ lookupd: connection, onWait: notWaiting })
   await assert.rejects(admin.cancel('mail', { publishId: 'late' }), { code: 'UNREACHABLE' })
   await assert.rejects(admin.declare('mail', 'workers', NIGHTLY), /may not list every node/)
-  await using queue = new Queue('mail', { connection })
-  assert.equal(await queue.cancel('early'), 'cancelled')
-  const cancelled = queue.cancel('late')
+  assert.ok((await admin.cancel('mail', { publishId: 'early' })).ok)
   late.lookupds.addresses = [tcpAddress]
-  assert.equal(await cancelled, 'cancelled')
+  await until('both', async () => (await listedCount(connection, '/lookup?topic=mail')) === 2)
+  assert.ok((await admin.cancel('mail', { publishId: 'late' })).ok)
 })
 
 async function holders(admin: Admin): Promise<(string | undefined)[]> {
   return (await admin.listSchedules()).schedules.map(({ owner }) => owner)
 }
-
-test("a queue's schedules can be changed while their former node drains", async (t) => {
-  const anyPort = { tcpAddress: '127.0.0.1:0', httpAddress: '127.0.0.1:0' }
-  await using lookupd = await Nsqlookupd.start({ ...LOCAL, ...anyPort })
-  const connection = lookupd.httpAddress
-  const start = async (number: number) => {
-    const nsqd = await startNsqd(t, number, { nsqlookupdTcpAddresses: [lookupd.tcpAddress] })
-    await until('it is listed', async () => (await listedCount(connection, '/nodes')) === number)
-    return nsqd
-  }
-  const leaving = await start(1)
-  await using queue = new Queue('digests', { connection }).on('error', () => {})
-  await queue.schedule('a', { cron: '0 9 * * *', data: 1 })
-  // This keeps the node from ending its drain.
-  await queue.add(1, { delay: '14d' })
-  await start(2)
-  const io = new CapturedIo({})
-  const drain = ['drain', leaving.httpAddress, '--yes', `--lookupd-http-address=${connection}`]
-  await runCommand(commands, drain, io)
-  assert.equal(io.outcome.code, 0, io.outcome.err)
-  await using later = new Queue('digests', { connection })
-  assert.equal(await later.unschedule('a'), 'removed')
-  assert.equal(await later.schedule('b', { cron: '0 9 * * *', data: 1 }), 'added')
-  assert.equal(await queue.unschedule('b'), 'removed')
-})
 
 test('a schedule that is declared while its node restarts stays on that node', async (t) => {
   const world = await PlainWorld.start(t)

@@ -9,7 +9,7 @@ import { SEED } from '@tsq/testing'
 import { Admin, Queue } from '../../src/index.ts'
 import { preload } from '../contract/simulated/preload.ts'
 import { Process } from '../contract/simulated/process.ts'
-import { type Kind, SETUPS, SimulatedSetup } from '../contract/simulated/setups.ts'
+import { type Kind, QUEUE_SETUPS, SETUPS, SimulatedSetup } from '../contract/simulated/setups.ts'
 
 const DOCS = Array.from({ length: 8 }, (_, i) => `doc${i}`)
 const PAGES = 12
@@ -89,7 +89,7 @@ async function restartNodes(setup: SimulatedSetup): Promise<void> {
   await setup.disturb({ call: 'nodeUp' })
 }
 
-for (const [name, kind] of Object.entries(SETUPS)) {
+for (const [name, kind] of Object.entries(QUEUE_SETUPS)) {
   test(`${name}: each parent runs once, and sees all its children`, () =>
     inSetup(kind, async (queue, setup, process) => {
       for (const [at, id] of [...DOCS, 'cancelled'].entries()) {
@@ -186,7 +186,7 @@ for (const [name, disturb] of Object.entries(DISTURBANCES)) {
   }
 }
 
-for (const name of ['embedded', 'independent', 'replicated', 'partitioned']) {
+for (const name of ['embedded', 'partitioned']) {
   test(`${name}: nsqd refuses an edit that would take a parent out of its family`, () =>
     inSetup(SETUPS[name]!, async (queue, setup, process) => {
       using admin = new Admin(setup.admin)

@@ -96,7 +96,7 @@ for (const kind of ['partitioned', 'discovered']) {
     }))
 }
 
-for (const kind of ['restarting', 'partitioned', 'discovered', 'independent']) {
+for (const kind of ['restarting', 'partitioned', 'discovered']) {
   for (const part of ['topic', 'channel']) {
     test(`${kind}: deleting a queue's ${part} deletes its dead jobs, records and schedules`, () =>
       withEndedJobs(kind, async ({ admin, start, stored, sleep }) => {

@@ -1,11 +1,11 @@
-// On one nsqd, each outcome of each call is one request, and its result stays true when nodes join.
+// On one nsqd, each outcome of each call is one request.
 
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
 import { until } from '@tsq/testing'
 
-import { Admin, Queue } from '../../src/index.ts'
+import { Queue } from '../../src/index.ts'
 import { startNsqd } from '../support/tsq.ts'
 import { watch } from './proxy.ts'
 import { gate } from './set-up.ts'
@@ -141,20 +141,4 @@ test('simultaneous calls share a request, also across queues, and keep their own
   )
   assert.match(String(tooLate.status === 'rejected' && tooLate.reason), /INVALID_DEFER/)
   assert.deepEqual(proxy.requests.toSorted(), ['cancel+replace', 'find+find+counts'])
-})
-
-test('with discovery, a call reaches a node that has joined since the last call', async (t) => {
-  const gossipAddress = '127.0.0.1:0'
-  const first = await startNsqd(t, undefined, { gossipAddress })
-  await using queue = new Queue('mail', { connection: first.httpAddress })
-  assert.equal(await queue.find('a'), undefined)
-
-  const gossipJoin = [first.gossip!.address]
-  const second = await startNsqd(t, undefined, { gossipAddress, gossipJoin })
-  await until('both are listed', () => first.gossip!.directory.listed().length === 2)
-  using admin = new Admin({ nsqd: second.httpAddress })
-  await admin.declare('mail', 'workers', { settings: { dedupe_by: 'id', track_ids: true } })
-  const url = `http://${second.httpAddress}/pub?topic=mail&id=a&defer=60000`
-  assert.equal(await (await fetch(url, { method: 'POST', body: '1' })).text(), 'OK')
-  assert.equal(await queue.cancel('a'), 'cancelled')
 })

@@ -8,7 +8,7 @@ import { SEED } from '@tsq/testing'
 import { Admin, Consumer, Queue, type QueueOptions } from '../../src/index.ts'
 import { preload } from '../contract/simulated/preload.ts'
 import { Process } from '../contract/simulated/process.ts'
-import { SETUPS, SimulatedSetup } from '../contract/simulated/setups.ts'
+import { QUEUE_SETUPS, SETUPS, SimulatedSetup } from '../contract/simulated/setups.ts'
 
 const CAUSE = /the handler ran longer than max_run_time/
 const SECONDS = { short: 2, usual: 70, long: 100 }
@@ -51,7 +51,7 @@ function hang(queue: Queue, { loop }: Process, concurrency: number): Record<stri
   return seconds
 }
 
-for (const [name, { hasFaults, grows }] of Object.entries(SETUPS)) {
+for (const [name, { hasFaults, grows }] of Object.entries(QUEUE_SETUPS)) {
   test(`${name}: each job fails at its own limit, shorter or longer than the queue's`, () =>
     inSetup(name, async (setup, process) => {
       await using queue = queueIn(setup)

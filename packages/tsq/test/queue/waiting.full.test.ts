@@ -128,14 +128,13 @@ test('a wait, a progress and a stop outlast a restart, and a wait ends if nsqd s
   await second.close()
 })
 
-for (const name of ['partitioned', 'discovered', 'replicated', 'independent']) {
+for (const name of ['partitioned', 'discovered']) {
   test(`results, progress and stops reach each job in the setup "${name}"`, async () => {
     await preload()
     const process = new Process(SEED)
     await process.run(async () => {
       await using setup = await SimulatedSetup.start(process, SETUPS[name]!)
-      const settings = name === 'replicated' ? { partitions: 0 } : {}
-      const options = { connection: setup.queue, keepResults: true, settings }
+      const options = { connection: setup.queue, keepResults: true }
       await using queue = new Queue<number>('jobs', options).on('warning', ignore)
       const numbers = Array.from({ length: 12 }, (_, i) => i)
       const handle: Parameters<typeof queue.work>[0] = async ({ data, signal, updateProgress }) => {

@@ -30,6 +30,7 @@ const DECLARE_OPTIONS = [
   'appliedOn',
   'holdForMs',
   'events',
+  'isOneLog',
 ] as const
 
 /** The methods of `Admin` that create, declare, pause, move and discard channels. */

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto'
 import { hostPort } from '@tsq/daemon'
 import { CALLS_FEATURE, type JobAnswer } from '@tsq/protocol'
 
-import { type AskOptions, JobCaller } from '../../calls/index.ts'
+import { type Answer, JobCaller } from '../../calls/index.ts'
 import { readAs } from '../../responses/fields.ts'
 import { INFO, type InfoBody } from '../../responses/nodes.ts'
 import { AdminError } from '../error.ts'
@@ -14,6 +14,7 @@ import type { OnNode, Operation } from '../operation.ts'
 import { type Discovered, type Transport, TRANSPORT } from '../transport.ts'
 import type { NodeFailure, TotalResult } from '../types.ts'
 import { type CallById, idOf, mayBeMessageId } from './errors.ts'
+import { Search, type SearchOptions } from './search.ts'
 
 export interface AnswerOfNode extends JobAnswer {
   /** The HTTP address of the node that has the job. */
@@ -23,7 +24,7 @@ export interface AnswerOfNode extends JobAnswer {
   readonly warnings: readonly string[]
 }
 
-export interface CallOptions extends AskOptions {
+export interface CallOptions extends SearchOptions {
   /** The node that is meant if several have the message id. */
   readonly preferred?: string | undefined
   /** Whether a local topic is also searched on the replicated nodes that discovery has not listed. */
@@ -52,39 +53,43 @@ export async function askAboutJob(
   { preferred, searchesPeers, ...options }: CallOptions,
 ): Promise<AnswerOfNode> {
   const discovered = await discoverCallable(operation, call.topic, searchesPeers)
-  const ask = async (nsqd?: string): Promise<AnswerOfNode> => {
-    const caller = callerFor(operation, discovered, nsqd)
-    if (operation.transport.scope === 'cluster')
-      caller.suggest(call.topic, discovered.addresses[0]!)
-    const isRead = call.op === 'find' || call.op === 'children'
-    const answer = await caller.ask(isRead ? call : { token: randomUUID(), ...call }, options)
-    const asked = answer.node!
+  const { transport } = operation
+  const search = new Search(knowing(transport, discovered), timeoutOf(transport))
+  const isRead = call.op === 'find' || call.op === 'children'
+  const sent = isRead ? call : { token: randomUUID(), ...call }
+  const ofNode = (answer: Answer): AnswerOfNode => {
+    const asked = answer.node
     return { ...answer, node: answer.job?.node ?? asked, asked, warnings: discovered.warnings }
   }
+  if (transport.scope === 'cluster')
+    return ofNode(await search.at(discovered.addresses[0]!, sent, 'forAll'))
   const isChosen = mayBeMessageId(call) && discovered.addresses.includes(preferred ?? '')
-  const chosen = isChosen ? await ask(preferred) : undefined
+  const chosen = isChosen ? await search.at(preferred!, sent, 'forNode') : undefined
   // One node cannot rule out that another has the job.
-  return chosen !== undefined && isOwnMessage(chosen, call) ? chosen : ask()
+  const isFound = chosen !== undefined && isOwnMessage(chosen, call)
+  return ofNode(isFound ? chosen : await search.everywhere(sent, options))
 }
 
-/** @param nsqd the only node to ask. */
-export function callerFor(
-  { transport }: Operation,
-  discovered: Discovered,
-  nsqd?: string,
-): JobCaller {
-  const known: Transport = {
+/** For the calls about a whole queue. */
+export function callerFor({ transport }: Operation, discovered: Discovered): JobCaller {
+  const options = {
+    [TRANSPORT]: knowing(transport, discovered),
+    requestTimeoutMs: timeoutOf(transport),
+  }
+  return new JobCaller(options)
+}
+
+function knowing(transport: Transport, discovered: Discovered): Transport {
+  return {
     lookupds: transport.lookupds,
     discover: () => Promise.resolve(discovered),
     request: (address, request) => transport.request(address, request),
     close() {},
   }
-  const options = {
-    [TRANSPORT]: known,
-    nsqd,
-    requestTimeoutMs: transport.requestTimeoutMs ?? REQUEST_TIMEOUT_MS,
-  }
-  return new JobCaller(options)
+}
+
+function timeoutOf(transport: Transport): number {
+  return transport.requestTimeoutMs ?? REQUEST_TIMEOUT_MS
 }
 
 /** Discovers the nodes of a topic. One that does not answer job calls counts as failed. */

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto'
 
-import type { ScheduleCall } from '@tsq/protocol'
+import type { FindCall, ScheduleCall } from '@tsq/protocol'
 
 import type { Admin } from '../admin.ts'
 import { AdminError } from '../error.ts'
@@ -33,6 +33,15 @@ export async function callJob(
   return answer
 }
 
+/** Like {@link callJob}, but a job that does not exist is an answer, and errors keep nsqd's words. */
+export async function searchJob(admin: Admin, call: FindCall): Promise<AnswerOfNode> {
+  const { answer } = await admin[RUNNER].run({ topic: call.topic }, [], async (operation) => {
+    const found = await askAboutJob(operation, call, {})
+    return { ...jobResult(found, {}), answer: found }
+  })
+  return answer
+}
+
 /** Like {@link callJob}, for a queue's schedules. A schedule that does not exist is an answer. */
 export async function callAboutSchedules(admin: Admin, call: ScheduleCall): Promise<AnswerOfNode> {
   const { answer } = await admin[RUNNER].run({ topic: call.topic }, [], async (operation) => {
@@ -42,8 +51,7 @@ export async function callAboutSchedules(admin: Admin, call: ScheduleCall): Prom
       isChange ? { ...call, token: randomUUID() } : call,
     )
     const warnings = [...discovered.warnings, ...(reply.warnings ?? [])]
-    const node = reply.node ?? discovered.addresses[0]!
-    const found = { ...reply, node, asked: node, warnings }
+    const found = { ...reply, asked: reply.node, warnings }
     return { ...jobResult(found, {}), answer: found }
   })
   return answer

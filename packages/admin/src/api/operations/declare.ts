@@ -9,7 +9,6 @@ import type { Operation } from '../operation.ts'
 import { type Params, statsParams } from '../transport.ts'
 import type { AdminResult, TotalResult } from '../types.ts'
 import { excuseAbsent } from './absent-nodes.ts'
-import { divideRate, isInCatalog } from './divide-rate.ts'
 import { refusePartialWidening } from './filters.ts'
 import { createChannel } from './positions.ts'
 import { requireOnAll, takeRefusals } from './refusals.ts'
@@ -20,7 +19,7 @@ export async function declare(
   operation: Operation,
   topic: string,
   channel: string,
-  { schedules, appliedOn = {}, holdForMs, events, ...given }: PlainTimes<Declaration>,
+  { schedules, appliedOn = {}, holdForMs, events, isOneLog, ...given }: PlainTimes<Declaration>,
   mayWait: boolean,
 ): Promise<TotalResult<Declared>> {
   const values = {
@@ -61,6 +60,7 @@ export async function declare(
   const hasRunAlone = Object.values(appliedOn).some((one) => one.startsWith('node.'))
   const defaults = values.defaults && (isInUse || hasRunAlone ? unpartitioned : values.defaults)
   const hold = holdForMs !== undefined && { hold_for: `${holdForMs}ms` }
+  const hasSeveralNodes = isOneLog === true && (operation.discovered?.fleet?.asked.length ?? 1) > 1
   const declareOn = async (node: string, isReplicated: boolean): Promise<Declared> => {
     const names = scheduling?.get(node)
     const own = names && Object.fromEntries(names.map((name) => [name, schedules![name]]))
@@ -73,6 +73,8 @@ export async function declare(
         ...targetOf(topic, channel, events),
         ...(repeat !== undefined && { repeat }),
         ...(isReplicated && { replicated: 'true' }),
+        ...(hasSeveralNodes &&
+          operation.hasFeature(node, 'several_nodes') && { several_nodes: 'true' }),
         ...hold,
       },
       body: JSON.stringify({ ...values, defaults, schedules: own }),
@@ -86,10 +88,10 @@ export async function declare(
   if (!wasReplicated && nodes.some(isInCatalog)) {
     // A node that cannot replicate must know that the others do, before it gets a publish.
     const local = nodes.filter((one) => !isInCatalog(one)).map(({ node }) => node)
+    local.push(...operation.takeFailed('SEVERAL_NODES'))
     const told = await operation.each(local, (node) => declareOn(node, true))
     nodes = [...nodes.filter(isInCatalog), ...told]
   }
-  await divideRate(operation, { topic, channel }, nodes)
   if (nodes.length > 0 && nodes.every(isInCatalog)) excuseAbsent(operation)
   if (nodes.some(({ settings }) => Number(settings['partitions']) > 0)) operation.excuseMissed()
   const lowest = (name: keyof Declared['limits']): number =>
@@ -148,6 +150,14 @@ export async function startDeclared(
   // Another instance of the application was faster there.
   step.takeFailed('CHANNEL_EXISTS')
   return step.result(nodes)
+}
+
+export function isInCatalog({
+  incarnation,
+}: {
+  readonly incarnation?: string | undefined
+}): boolean {
+  return incarnation?.startsWith('catalog.') === true
 }
 
 function targetOf(topic: string, channel: string, events: boolean | undefined): Params {

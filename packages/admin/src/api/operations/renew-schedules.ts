@@ -6,7 +6,7 @@ import type { Admin } from '../admin.ts'
 import type { Declaration } from '../job-types.ts'
 import { RUNNER } from '../methods/base.ts'
 import { incomplete, type Operation } from '../operation.ts'
-import { isInCatalog } from './divide-rate.ts'
+import { isInCatalog } from './declare.ts'
 
 type Renewal = Pick<Declaration, 'schedules' | 'version' | 'appliedOn'>
 

@@ -17,7 +17,6 @@ import type {
   TopicSettingsOptions,
 } from '../types.ts'
 import { excuseIfInCatalog } from './absent-nodes.ts'
-import { divideOperatorsRate } from './divide-rate.ts'
 import { refusePartialWidening } from './filters.ts'
 import { allowDiscarding, isRefusal, takeRefusals } from './refusals.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
@@ -86,7 +85,6 @@ export async function changeSettings(
   const isCreated = answers.length > 0 && (isNew || answers.every(({ hasCreated }) => hasCreated))
   if (nodes.length === 0 && operation.failed.some(isRefusal)) return operation.result([])
   operation.expectTarget(nodes, topic, channel)
-  if (change['rate']) await divideOperatorsRate(operation, topic, channel, nodes)
   const changed = nodes.map(({ node }) => node)
   const copies = await spreadSettings(operation, {
     topic,

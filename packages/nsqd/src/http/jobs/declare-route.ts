@@ -1,4 +1,4 @@
-import { REQUIRED, SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
+import { REQUIRED, SERVER_DEFAULTS, severalNodesReason } from '@tsq/admin/queue-settings'
 import type { ResponseBody } from '@tsq/admin/responses'
 import {
   HOLD_UNTIL,
@@ -28,7 +28,7 @@ import { Declaration } from '../../declare/declaration.ts'
 import { impliedPartitions, replicateDeclared } from '../../declare/durability.ts'
 import { areOfQueue, FOR_EVENTS } from '../../declare/implied.ts'
 import type { Values } from '../../declare/merge.ts'
-import { withOnePartition } from '../../declare/one-log.ts'
+import { asOneLog, staysLocal } from '../../declare/one-log.ts'
 import { checkSchedules, type WantedSchedules } from '../../declare/schedules.ts'
 import { queuesBesideNew, secondChannelWarning } from '../../declare/second-channel.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
@@ -109,6 +109,11 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
       host.replication === undefined && { durability: 'replicated' }),
   }
   const implied = valuesOf(check, fields.implied, flags, [])
+  if (
+    params.several_nodes(request) &&
+    staysLocal(host, topic, channel, { ...defaults, ...settings })
+  )
+    throw new HttpError(409, 'SEVERAL_NODES', {}, severalNodesReason(topic))
   const schedules = fields.schedules && (await host.schedules.open())
   // The declaration would create a missing topic.
   if (isDryRun || isRenewal) topicOf(host, topic)
@@ -134,10 +139,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     const mayWarn = areOfQueue(settings) && repeat === undefined && !isDryRun
     const queues = mayWarn ? queuesBesideNew(declaration.topic, channel) : []
     const apply = (): Promise<void> =>
-      declaration.applySettings(
-        withOnePartition({ settings, defaults, implied }, warnings),
-        isDryRun,
-      )
+      declaration.applySettings(asOneLog({ settings, defaults, implied }, warnings), isDryRun)
     await (isDryRun ? apply() : changeLogs(host, [topic], apply))
     if (!isDryRun) await host.replication?.coordinator?.homes.ensure(topic)
     warnings.push(...secondChannelWarning(declaration.topic, channel, queues))
@@ -167,8 +169,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     warnings: [
       ...warnings,
       ...warningsOf({ ...fields.defaults, ...fields.settings }),
-      // `Admin.declare` sends `rate_nodes` in a second request, once it has counted the nodes.
-      ...warningsAfter(host, declaration.topic, channel, settings, true),
+      ...warningsAfter(host, declaration.topic, channel, settings, areOfQueue(settings)),
     ],
   }
 }

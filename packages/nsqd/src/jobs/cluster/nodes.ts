@@ -10,6 +10,8 @@ import type { NodeCall } from '../node-call.ts'
 import { NO_NATS, outsidersOf } from './outsiders.ts'
 import { PeerCalls, type Replied } from './peer-calls.ts'
 
+const NOT_A_MEMBER = 'the topic must be replicated, and this nsqd does not replicate it'
+
 export interface Node {
   /** Its HTTP address. */
   readonly address: string
@@ -76,8 +78,10 @@ export class Cluster {
     // The leader may lack an ephemeral channel, which belongs to the node that has declared it.
     if (replication?.isReplicated(topic) === true)
       return this.#replicated(topic, !isEphemeralName(channel ?? ''))
-    if (asksEachNode === true || (replication === undefined && !host.lookupds.hasDiscovery))
-      return undefined
+    if (asksEachNode === true) return undefined
+    if (host.broker.find(topic)?.settings.forTopic().durability === 'replicated')
+      return loneNode(host, host.addresses.http, () => Promise.resolve([NOT_A_MEMBER]))
+    if (replication === undefined && !host.lookupds.hasDiscovery) return undefined
     // Every new schedule needs the answer, whereas only a missing job does.
     const ask = isScheduleCall(call)
       ? () => this.#sharedOutsiders(topic)

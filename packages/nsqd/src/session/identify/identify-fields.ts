@@ -33,6 +33,7 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['taken_ids', () => true],
   ['fast_heartbeats', () => true],
   ['declared_only', () => true],
+  ['several_nodes', () => true],
   ['durable', () => true],
   ['check_keys', () => true],
   // Only a queue sends this.

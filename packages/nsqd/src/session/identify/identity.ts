@@ -61,6 +61,8 @@ export interface Identity {
   readonly declaredOnly: 'all' | 'jobs' | undefined
   /** The channel without which a topic refuses its publishes; empty for none. */
   readonly declaredChannel: string
+  /** Whether it publishes to other nodes too, so that its jobs need a topic with partitions. */
+  readonly hasSeveralNodes: boolean
   /** Whether a message with a key is refused by a topic that has no use for it. */
   readonly checksKeys: boolean
   /** Whether it publishes events, whose topics are synced or replicated by default. */
@@ -94,6 +96,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     knowsTakenIds: false,
     declaredOnly: undefined,
     declaredChannel: '',
+    hasSeveralNodes: false,
     checksKeys: false,
     publishesEvents: false,
     holder: undefined,
@@ -162,6 +165,7 @@ export function negotiate(
     knowsTakenIds: fields.boolean('taken_ids'),
     declaredOnly: isNegotiating ? fields.oneOf('declared_only', 'all', 'jobs') : undefined,
     declaredChannel: isNegotiating ? fields.text('declared_channel') : '',
+    hasSeveralNodes: isNegotiating && fields.boolean('several_nodes'),
     checksKeys: isNegotiating && fields.boolean('check_keys'),
     // Only the outbox asks for `jobs`.
     publishesEvents:

@@ -217,6 +217,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'declare_dry_run',
       'create_with',
       'queues',
+      'several_nodes',
       'settings_copy',
       'settings_dry_run',
       'leases',

@@ -4,6 +4,7 @@ import { type Answer, cannotTell } from '../answers.ts'
 import { Application } from '../application.ts'
 import { Comparison } from '../comparison.ts'
 import { isDelivery, type Script, type Step } from '../script.ts'
+import { isUnpartitioned } from '../setup.ts'
 import { Process } from './process.ts'
 import { type Kind, ORACLE, SimulatedSetup } from './setups.ts'
 
@@ -17,8 +18,6 @@ const CHECKPOINT_MS = 2_000
  * These calls may have acted on the other nodes, which changes that answer, so they end the script.
  */
 const UNREPEATABLE: ReadonlySet<Step['call']> = new Set([
-  'add',
-  'addBulk',
   'replaceMessage',
   'cancelMessage',
   'promoteMessage',
@@ -83,14 +82,11 @@ export async function findMismatch(original: Script, kind: Kind): Promise<Mismat
   const comparison = new Comparison(original, kind)
   const { script } = comparison
   const expected = await askOracle(script)
-  const mayBeUnsure = kind.layout === 'replicated' || kind.layout === 'independent'
+  const mayBeUnsure = isUnpartitioned(kind)
   return play(script, kind, async (take, setup) => {
     for (const [at, step] of script.steps.entries()) {
       let answer = await take(step)
-      // Adding must go on beside a node that is down. Only a replacement depends on that node.
-      const isFailedAdd =
-        step.call === 'add' && !step.message.replace && answer.failure !== undefined
-      if (mayBeUnsure && !isFailedAdd && setup.isNodeDown && cannotTell(answer)) {
+      if (mayBeUnsure && setup.isNodeDown && cannotTell(answer)) {
         if (UNREPEATABLE.has(step.call)) return undefined
         await take({ call: 'nodeUp' })
         answer = await take(step)

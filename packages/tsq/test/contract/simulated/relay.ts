@@ -8,7 +8,7 @@ import type { MemoryTable } from '../../simulation/queue/memory-table.ts'
 import { trace } from '../queue-calls.ts'
 import type { Process } from './process.ts'
 
-/** Longer than a failover, and shorter than a replacement waits for a stopped node. */
+/** Longer than a failover. */
 const PATIENCE_MS = 20_000
 const POLL_MS = 100
 
@@ -46,9 +46,9 @@ function statementsOn(table: MemoryTable): Partial<OutboxTable> {
   return {
     expectWritable: async () => {},
     backlog: async () => ({ lagSeconds: 0, failed: 0 }),
-    oldest: async ({ exceptRows, exceptTopics }) =>
+    oldest: async ({ exceptTopics }) =>
       table.rows
-        .filter(({ seq, topic }) => !exceptRows.includes(seq) && !exceptTopics.includes(topic))
+        .filter(({ topic }) => !exceptTopics.includes(topic))
         .map(({ seq, id, topic, key, body, headers, due }) => ({
           seq,
           id,

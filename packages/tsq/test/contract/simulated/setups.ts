@@ -7,7 +7,7 @@ import type { EmbeddedBroker } from '@tsq/queue'
 import { openBroker } from '../../../src/index.ts'
 import { MemoryTable } from '../../simulation/queue/memory-table.ts'
 import type { Fault, Growing } from '../script.ts'
-import type { Setup, Traits } from '../setup.ts'
+import { isUnpartitioned, type Setup, type Traits } from '../setup.ts'
 import { startLookupd } from './lookupd.ts'
 import type { Process } from './process.ts'
 import { runRelay } from './relay.ts'
@@ -31,6 +31,11 @@ export const SETUPS: Readonly<Record<string, Kind>> = {
   replicated: { layout: 'replicated', access: 'nsqlookupd', hasFaults: true },
   independent: { layout: 'independent', access: 'nsqlookupd', hasFaults: true },
 }
+
+/** Those that can have a queue, which is one log. */
+export const QUEUE_SETUPS: Readonly<Record<string, Kind>> = Object.fromEntries(
+  Object.entries(SETUPS).filter(([, kind]) => !isUnpartitioned(kind)),
+)
 
 /** A cluster takes the most time, so a seed runs one kind with partitions, one without, and one that grows. */
 export function setupsOf(seed: number): string[] {
@@ -59,7 +64,7 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
   admin!: Setup['admin']
   client!: Setup['client']
   readonly #process: Process
-  readonly #machines: SimulatedMachine[] = []
+  readonly machines: SimulatedMachine[] = []
   #broker: EmbeddedBroker | undefined
   #lookupd: Nsqlookupd | undefined
   #down: SimulatedMachine | undefined
@@ -85,14 +90,14 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
   async #startWithLookupd(): Promise<void> {
     const { tcpAddress, httpAddress } = (this.#lookupd = await startLookupd(this.#process))
     await this.#startMachines([tcpAddress])
-    for (const machine of this.#machines) this.#serve(machine.host, () => machine)
+    for (const machine of this.machines) this.#serve(machine.host, () => machine)
     this.queue = httpAddress
     this.admin = this.client = { lookupd: httpAddress }
   }
 
   async #startWithBalancer(): Promise<void> {
     const { network, cluster } = this.#process
-    const machines = this.#machines
+    const machines = this.machines
     await this.#startMachines([])
     for (const { host } of machines)
       network.servers.set(host, { latencyMs: 1, isReachable: () => false, accept: () => false })
@@ -110,9 +115,9 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
     const isReplicated = this.layout === 'partitioned' || this.layout === 'replicated'
     for (const nodeId of this.layout === 'one node' ? [1] : [1, 2, 3]) {
       const options = { nodeId, host: `10.0.0.${nodeId}`, isReplicated, lookupds }
-      this.#machines.push(new SimulatedMachine(cluster, options))
+      this.machines.push(new SimulatedMachine(cluster, options))
     }
-    await Promise.all(this.#machines.map((machine) => machine.start()))
+    await Promise.all(this.machines.map((machine) => machine.start()))
     await loop.sleep(2 * QUIET_MS)
   }
 
@@ -129,7 +134,7 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
   async disturb(fault: Fault): Promise<void> {
     await this.#startAgain()
     if (fault.call === 'nodeUp') return
-    const machine = (this.#down = this.#machines[fault.node % this.#machines.length]!)
+    const machine = (this.#down = this.machines[fault.node % this.machines.length]!)
     if (fault.how === 'stop') await machine.stop()
     else if (fault.how === 'power') machine.cutPower()
     else machine.kill()
@@ -141,7 +146,7 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
   /** As the guide says: the node restarts with replication beside two new ones, and then the topic grows. */
   async grow({ partitions, kill }: Growing, hasCallers = false): Promise<void> {
     const { cluster, loop, network } = this.#process
-    const machines = this.#machines
+    const machines = this.machines
     await machines[0]!.stop()
     machines[0]!.joinCluster(11)
     for (const nodeId of [2, 3]) {
@@ -195,7 +200,7 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const machine of this.#machines) {
+    for (const machine of this.machines) {
       machine.kill()
       await machine.leaveDiscovery()
     }

@@ -88,6 +88,9 @@ export const CHANNELS = {
       events: flag(
         'Declare a consumer of events: unless it has other values, the channel gets `max_attempts=5`, `retry=10s..1h`, `retry_jitter=0.25` and `max_run_time=1d`. With the body `{}`, the permission `subscribe_only` for the channel is enough.',
       ),
+      several_nodes: flag(
+        "The declaration is a queue's, and its connection has several nodes. It is refused unless the topic is replicated, or becomes so. Needs the feature `several_nodes`.",
+      ),
       replicated: flag(
         'Another node has answered that it replicates the topic. A node without replication then declares `durability=replicated`, and so refuses publishes instead of storing them on one disk.',
       ),
@@ -104,7 +107,7 @@ export const CHANNELS = {
     errors: {
       400: 'INVALID_SETTING INVALID_SCHEDULE',
       404: 'TOPIC_NOT_FOUND',
-      409: 'SETTINGS_DAMAGED SCHEDULE_CONFLICT TOO_MANY_SCHEDULES',
+      409: 'SETTINGS_DAMAGED SEVERAL_NODES SCHEDULE_CONFLICT TOO_MANY_SCHEDULES',
       503: 'NOT_SAVED NOT_REPLICATED',
     },
   },
