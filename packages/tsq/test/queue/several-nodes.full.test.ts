@@ -119,6 +119,35 @@ test("the relay keeps a queue's rows in the outbox until it has one node", () =>
     assert.equal(await setup.relay(), 0)
   }))
 
+test('with replication, one queue has the jobs that three nodes have kept by themselves', () =>
+  inSetup('independent', async (setup, { loop }) => {
+    const { machines } = setup
+    for (const [i, { host }] of machines.entries()) {
+      await using former = new Queue('jobs', { connection: `${host}:2` })
+      await former.addBulk([
+        { id: `waiting${i}`, data: i },
+        { id: `delayed${i}`, data: -1, delay: '1d' },
+      ])
+    }
+    for (const [i, machine] of machines.entries()) {
+      await machine.stop()
+      machine.joinCluster(11 + i)
+      await machine.start()
+      await loop.sleep(5_000)
+    }
+    await loop.sleep(30_000)
+    await using queue = new Queue<number>('jobs', { connection: setup.queue }).on('warning', ignore)
+    const { waiting, delayed } = await queue.counts()
+    assert.deepEqual([waiting, delayed], [3, 3])
+    for (const i of machines.keys()) assert.equal(await queue.cancel(`delayed${i}`), 'cancelled')
+    const seen = collect(queue)
+    await loop.sleep(10_000)
+    assert.deepEqual(
+      seen.toSorted((a, b) => a - b),
+      [0, 1, 2],
+    )
+  }))
+
 test('tsq drain brings a queue from two nodes to one, with its schedules and its whole rate', async (t) => {
   const staying = await startNsqd(t, 1, GOSSIP)
   const leaving = await join(t, staying)
