@@ -34,7 +34,6 @@ type jobCall struct {
 	MaxBytes  int    `json:"max_bytes,omitempty"`
 	Headers   bool   `json:"headers,omitempty"`
 	Token     string `json:"token,omitempty"`
-	DryRun    bool   `json:"dry_run,omitempty"`
 	Running   bool   `json:"running,omitempty"`
 
 	Definition json.RawMessage `json:"definition,omitempty"`
@@ -66,7 +65,6 @@ type listing struct {
 
 type callReply struct {
 	Outcome      string    `json:"outcome"`
-	Scope        string    `json:"scope"`
 	Result       Result    `json:"result"`
 	Job          *jobView  `json:"job"`
 	RecordsSince int64     `json:"records_since"`
@@ -97,7 +95,6 @@ type jobView struct {
 	Due           int64        `json:"due"`
 	Died          int64        `json:"died"`
 	Finished      int64        `json:"finished"`
-	Published     int64        `json:"published"`
 	Worker        string       `json:"worker"`
 	Error         string       `json:"error"`
 	Name          string       `json:"name"`

@@ -222,59 +222,6 @@ func TestCountsListsAndPauses(t *testing.T) {
 	equal(t, []any{len(page.Jobs), page.Jobs[0].ID}, []any{1, "7"})
 }
 
-// separateNodes returns a queue on two nodes without replication.
-func separateNodes(t *testing.T) (queue *tsq.Queue[int], a, b *stage) {
-	t.Parallel()
-	stages := map[string]*stage{}
-	for _, host := range []string{"a", "b"} {
-		s := &stage{T: t, server: tsqtest.NewServer(), refuse: func(string) string { return "" }}
-		s.rewrite = strings.NewReplacer(`"scope":"cluster"`, `"scope":"node"`)
-		s.connect(tsq.Config{}, nil)
-		stages[host] = s
-	}
-	transport := roundTripper(func(r *http.Request) (*http.Response, error) { return stages[r.URL.Hostname()].RoundTrip(r) })
-	client := must(tsq.NewClient(tsq.Config{URLs: []string{"a", "b"}, Transport: transport}))
-	return tsq.NewQueue[int](client, "q", nil), stages["a"], stages["b"]
-}
-
-func TestSeparateNodesChangeAJobWhereItIs(t *testing.T) {
-	queue, a, b := separateNodes(t)
-	// The id has died on both nodes, but later on the second.
-	end(a.server, "dead", 1, tsq.Reject(nil))
-	end(b.server, "dead", 2, tsq.Reject(nil))
-	a.server.Advance(time.Hour)
-	equal(t, must(queue.Retry(background, "dead")), tsq.ResultRetried)
-	equal(t, []int{a.count(tsq.Dead), b.count(tsq.Waiting)}, []int{1, 1})
-	equal(t, must(queue.Retry(background, "dead")), tsq.ResultWaiting)
-
-	equal(t, must(queue.Add(background, 3, &tsq.AddOptions{ID: "dead", Replace: tsq.ReplaceWaiting})).Status, tsq.StatusReplaced)
-	equal(t, must(queue.Update(background, "dead", tsq.Changes[int]{Data: new(4)})), tsq.ResultUpdated)
-	equal(t, []int{a.count(tsq.Waiting), b.count(tsq.Waiting), *must(queue.Find(background, "dead")).Data}, []int{0, 1, 4})
-
-	// An add that was repeated at another node is stored on both.
-	must(a.queue.Add(background, 5, &tsq.AddOptions{ID: "twice"}))
-	must(b.queue.Add(background, 5, &tsq.AddOptions{ID: "twice"}))
-	equal(t, must(queue.Cancel(background, "twice")), true)
-	equal(t, []int{a.count(tsq.Cancelled), b.count(tsq.Cancelled)}, []int{1, 1})
-}
-
-func TestSeparateNodesAreCountedAndListedInTurn(t *testing.T) {
-	queue, a, b := separateNodes(t)
-	a.add(4)
-	b.add(3)
-	equal(t, must(queue.Counts(background)).Waiting, 7)
-	for limit, want := range map[int]string{2: "[0 1][2 3][0 1][2]", 3: "[0 1 2][3 0 1][2]", 0: "[0 1 2 3 0 1 2]"} {
-		pages, options := "", tsq.ListOptions{Limit: limit}
-		for pages == "" || options.After != "" {
-			page := must(queue.List(background, &options))
-			pages, options.After = pages+fmt.Sprint(dataOf(page.Jobs)), page.Next
-		}
-		equal(t, pages, want)
-	}
-	_, err := queue.List(background, &tsq.ListOptions{After: "2@"})
-	says(t, err, "same URLs")
-}
-
 func TestReuseIDFreesTheIDOfAJobThatHasEnded(t *testing.T) {
 	s := newStage(t, nil)
 	add := func(reuses bool) tsq.AddStatus {

@@ -80,13 +80,13 @@ func (q *Queue[T]) Drop(ctx context.Context, id string) (Result, error) {
 // Retry runs a dead job again, with all its attempts, and returns [ResultRetried]. For any other
 // job it returns the state. Of the jobs that have had an id, only the latest counts, as for [Queue.Find].
 func (q *Queue[T]) Retry(ctx context.Context, id string) (Result, error) {
-	return q.changeLatest(ctx, "retry", id)
+	return q.change(ctx, "retry", id, false)
 }
 
 // Rerun runs a job again from its record, at once and with the same data and options, and returns
 // [ResultAdded]. Records need the setting keep_finished. For a job without one it returns the state.
 func (q *Queue[T]) Rerun(ctx context.Context, id string) (Result, error) {
-	return q.changeLatest(ctx, "rerun", id)
+	return q.change(ctx, "rerun", id, false)
 }
 
 func (q *Queue[T]) change(ctx context.Context, op, id string, running bool) (Result, error) {
@@ -95,34 +95,7 @@ func (q *Queue[T]) change(ctx context.Context, op, id string, running bool) (Res
 	}
 	call := q.newChange(op, id)
 	call.Running = running
-	reply, err := q.askByID(ctx, call)
-	if err != nil {
-		return "", err
-	}
-	return reply.Result, nil
-}
-
-// changeLatest is for a change that several nodes without replication must not each make to a job of their own.
-func (q *Queue[T]) changeLatest(ctx context.Context, op, id string) (Result, error) {
-	if err := q.checkByID(ctx, id); err != nil {
-		return "", err
-	}
-	scopes, err := q.client.scopes(ctx)
-	if err != nil {
-		return "", err
-	}
-	call := q.newChange(op, id)
-	var latest answer
-	if len(scopes) > 1 {
-		if latest, err = q.askEach(ctx, scopes, q.newCall("find", id)); err != nil {
-			return "", err
-		}
-		if latest.rank() != rankEnded {
-			return latest.Result, nil
-		}
-		call.ID, call.MessageID = "", latest.Job.MessageID
-	}
-	reply, err := q.ask(ctx, latest.scope, call)
+	reply, err := q.ask(ctx, call)
 	if err != nil {
 		return "", err
 	}

@@ -63,7 +63,7 @@ func (q *Queue[T]) Children(ctx context.Context, id string) ([]*FoundJob[json.Ra
 	}
 	var children []*FoundJob[json.RawMessage]
 	for {
-		found, err := q.askByID(ctx, call)
+		found, err := q.ask(ctx, call)
 		if err != nil {
 			return nil, err
 		}

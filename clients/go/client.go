@@ -32,6 +32,7 @@ const (
 // Config says how to reach nsqd. The zero value reaches the one that "tsq up" starts.
 type Config struct {
 	// URLs are the HTTP addresses of nsqd nodes or load balancers; http://127.0.0.1:4151 by default.
+	// A [Queue] needs one node, or nodes that replicate it.
 	// "host:port" means http, or https with CAFile or TLS, and "host" alone has nsqd's usual port.
 	URLs []string
 	// Secret is the login, as "name:password", or the secret for an auth server.

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -226,28 +225,15 @@ func TestNodesThatBecomeAClusterAnswerForOneThatIsDown(t *testing.T) {
 	config := quick
 	config.URLs = []string{"a", "b"}
 	s.connect(config, nil)
-	equal(t, s.queue.Declare(background), nil)
-	var calls atomic.Int32
+	equal(t, s.client.Declare(background, "t", "c", nil), nil)
 	s.intercept = func(url string) (int, string) {
 		switch {
 		case strings.HasPrefix(url, "b:"):
 			return 502, ""
 		case strings.HasSuffix(url, "/info"):
 			return 200, `{"features":["results"],"peers":[]}`
-		case strings.HasSuffix(url, "/calls") && calls.Add(1) == 1:
-			return 200, `{"replies":[{"outcome":"absent","scope":"node","result":"not_found"}]}`
 		}
 		return 0, ""
 	}
-	_, err := s.queue.Find(background, "none")
-	equal(t, []any{err, calls.Load()}, []any{tsq.ErrNotFound, int32(2)})
-}
-
-func TestANodeWithoutReplicationAnswersForNoOther(t *testing.T) {
-	s := newStage(t, nil)
-	s.connect(tsq.Config{URLs: []string{"a", "b"}, Lease: time.Second}, nil)
-	s.intercept = func(url string) (int, string) { return map[byte]int{'b': 502}[url[0]], "" }
-	s.rewrite = strings.NewReplacer(`"scope":"cluster"`, `"scope":"node"`)
-	_, err := s.queue.Find(background, "none")
-	equal(t, errors.Is(err, tsq.ErrUnavailable), true)
+	equal(t, s.client.Declare(background, "t", "c", nil), nil)
 }

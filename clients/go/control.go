@@ -4,7 +4,6 @@ package tsq
 
 import (
 	"context"
-	"errors"
 	"time"
 )
 
@@ -26,41 +25,26 @@ type Counts struct {
 	WaitingForChildren int
 }
 
-// Counts counts the jobs in each state. It waits for a failover, and fails if a node stays unreachable.
+// Counts counts the jobs in each state. It waits for a failover.
 func (q *Queue[T]) Counts(ctx context.Context) (Counts, error) {
 	if err := q.check(ctx); err != nil {
 		return Counts{}, err
 	}
-	scopes, err := q.client.scopes(ctx)
+	reply, err := q.ask(ctx, q.newCall("counts", ""))
 	if err != nil {
 		return Counts{}, err
 	}
-	var total Counts
-	for _, scope := range scopes {
-		reply, err := q.ask(ctx, scope, q.newCall("counts", ""))
-		if err != nil {
-			return Counts{}, err
-		}
-		if reply.Scope == "cluster" {
-			return Counts{}.plus(reply), nil
-		}
-		total = total.plus(reply)
-	}
-	return total, nil
-}
-
-func (c Counts) plus(reply *callReply) Counts {
-	c.Waiting += reply.Counts.Waiting
-	c.Delayed += reply.Counts.Delayed
-	c.WaitingForChildren += reply.Counts.Parents
-	c.Running += reply.Counts.Running
-	c.Dead += reply.Counts.Dead
-	c.Finished += reply.Counts.Finished
-	c.Paused = c.Paused || reply.Counts.Paused
-	if since := timeOf(reply.RecordsSince); since.After(c.RecordsSince) {
-		c.RecordsSince = since
-	}
-	return c
+	counts := reply.Counts
+	return Counts{
+		Waiting:            counts.Waiting,
+		Delayed:            counts.Delayed,
+		Running:            counts.Running,
+		Dead:               counts.Dead,
+		Finished:           counts.Finished,
+		RecordsSince:       timeOf(reply.RecordsSince),
+		Paused:             counts.Paused,
+		WaitingForChildren: counts.Parents,
+	}, nil
 }
 
 // Pause lets no worker start a job until [Queue.Resume]. Running jobs continue, and jobs can be added.
@@ -86,22 +70,11 @@ func (q *Queue[T]) control(ctx context.Context, path string) error {
 	if err := q.check(ctx); err != nil {
 		return err
 	}
-	scopes, err := q.client.scopes(ctx)
-	if err != nil {
+	query := channelQuery(q.topic, q.channel)
+	query.Set("request_id", randomID()) // so that a late repetition undoes no later call
+	query.Set("cluster", "true")
+	return q.client.call(ctx, nil, q.whileDeclared(func(ctx context.Context, n *node) error {
+		_, err := n.send(ctx, "POST", path, query, nil)
 		return err
-	}
-	requestID := randomID() // so that a late repetition undoes no later call
-	for _, scope := range scopes {
-		err = errors.Join(err, q.client.call(ctx, scope, q.whileDeclared(func(ctx context.Context, n *node) error {
-			query := channelQuery(q.topic, q.channel)
-			query.Set("request_id", requestID)
-			// A node answers for its cluster, unless the call is about that very node.
-			if n != scope {
-				query.Set("cluster", "true")
-			}
-			_, err := n.send(ctx, "POST", path, query, nil)
-			return err
-		})))
-	}
-	return err
+	}))
 }

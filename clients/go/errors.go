@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	// ErrNotFound means that every node was asked for a job, and none knows it.
+	// ErrNotFound means that nsqd is sure that it has no such job.
 	ErrNotFound = errors.New("tsq: job not found")
 	// ErrUnavailable matches an [Error] of a request that no node has confirmed in time.
 	// The request may have taken effect.
@@ -43,6 +43,7 @@ const (
 	CodeInvalidSetting  = "INVALID_SETTING"  // a declared setting was refused
 	CodeResultsNotKept  = "RESULTS_NOT_KEPT" // see QueueOptions.KeepResults
 	CodeInvalidSchedule = "INVALID_SCHEDULE" // a declared schedule was refused
+	CodeSeveralNodes    = "SEVERAL_NODES"    // Config.URLs has several nodes that do not replicate the queue
 
 	// CodeDurabilityUnavailable means that no node could keep the topic's setting durability.
 	CodeDurabilityUnavailable = "DURABILITY_UNAVAILABLE"

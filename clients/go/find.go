@@ -78,8 +78,8 @@ type FoundJob[T any] struct {
 	Parent string
 }
 
-// Find looks up the latest job with an id. It returns [ErrNotFound] only if every node was asked,
-// and none knows the job. For a job that may still be in the outbox, use [Queue.FindTx].
+// Find looks up the latest job with an id. It returns [ErrNotFound] only if nsqd is sure
+// that it has none. For a job that may still be in the outbox, use [Queue.FindTx].
 // Where [ResultOf] refuses an id, Find does too.
 func (q *Queue[T]) Find(ctx context.Context, id string) (*FoundJob[T], error) {
 	if err := q.checkByID(ctx, id); err != nil {
@@ -98,7 +98,7 @@ func (q *Queue[T]) Find(ctx context.Context, id string) (*FoundJob[T], error) {
 func (q *Queue[T]) viewOf(ctx context.Context, id string) (*jobView, error) {
 	call := q.newCall("find", id)
 	call.MaxBytes, call.Headers = wholeBody, true
-	found, err := q.askByID(ctx, call)
+	found, err := q.ask(ctx, call)
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func holdFor(delay time.Duration) (hold, error) {
 }
 
 // Hold lets no worker start a job for this long. Running jobs continue, and an earlier hold that
-// lasts longer stays in effect. It fails if a node stays unreachable, though the others keep the hold.
+// lasts longer stays in effect.
 func (q *Queue[T]) Hold(ctx context.Context, delay time.Duration) error {
 	if err := q.check(ctx); err != nil {
 		return err

@@ -54,14 +54,6 @@ func TestAWorkerGoesOnIfItsHoldIsRefused(t *testing.T) {
 	equal(t, s.log.count("cannot hold the queue"), 2)
 }
 
-func TestAHoldReachesTheOtherNodesIfOneRefuses(t *testing.T) {
-	queue, a, b := separateNodes(t)
-	b.add(1)
-	a.refuseWith(tsq.CodeUnauthorized, "hold_until")
-	says(t, queue.Hold(background, time.Hour), tsq.CodeUnauthorized)
-	equal(t, b.drain(nil), nil)
-}
-
 func TestAHoldOfDecadesIsRefused(t *testing.T) {
 	s := newStage(t, nil)
 	says(t, s.queue.Hold(background, time.Duration(time.Now().Unix())*time.Second), "at most 10 years")

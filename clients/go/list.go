@@ -1,20 +1,14 @@
 package tsq
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"unicode/utf8"
 )
 
-const (
-	defaultPageJobs = 100
-	maxPageJobs     = 1000
-)
+const maxPageJobs = 1000
 
 // ListOptions select the jobs of a page.
 type ListOptions struct {
@@ -38,14 +32,13 @@ type JobPage[T any] struct {
 	// Next is the After of the next page. It is empty on the last one.
 	Next string
 	// Complete is false if matching jobs may be missing: the search has used up its 5 s, and Next
-	// continues it, or some jobs are on a node that cannot be reached, or no records are kept.
+	// continues it, or no records are kept, or a log from before the queue's move into a cluster cannot be reached.
 	Complete bool
 	// Warnings say why the page is not complete.
 	Warnings []string
 }
 
 // List returns a page of jobs, without those in the outbox. The options may be nil.
-// Nodes without replication are listed one after another.
 func (q *Queue[T]) List(ctx context.Context, options *ListOptions) (*JobPage[T], error) {
 	given := orZero(options)
 	if err := q.check(ctx); err != nil {
@@ -54,20 +47,16 @@ func (q *Queue[T]) List(ctx context.Context, options *ListOptions) (*JobPage[T],
 	if err := given.check(); err != nil {
 		return nil, err
 	}
-	scopes, err := q.client.scopes(ctx)
-	if err != nil {
-		return nil, err
-	}
 	call := q.newCall("list", "")
 	call.MaxBytes, call.listing = wholeBody, (*listing)(&given)
-	page := &JobPage[T]{Complete: true}
-	if len(scopes) > 1 {
-		err = q.listByNode(ctx, call, page)
-	} else {
-		_, err = q.listInto(ctx, nil, call, page)
-	}
+	reply, err := q.ask(ctx, call)
 	if err != nil {
 		return nil, err
+	}
+	page := &JobPage[T]{Next: reply.Page.Next, Complete: reply.Page.Complete}
+	page.Warnings = append(page.Warnings, reply.Page.Warnings...)
+	for _, view := range reply.Page.Jobs {
+		page.Jobs = append(page.Jobs, foundJob[T](view))
 	}
 	return page, nil
 }
@@ -80,50 +69,6 @@ func (o ListOptions) check() error {
 		return fmt.Errorf("tsq: Limit must be from 1 to %d, but is %d; for more jobs, pass Next as After", maxPageJobs, o.Limit)
 	case !utf8.ValidString(o.Where) || !utf8.ValidString(o.Name) || !utf8.ValidString(o.After):
 		return errors.New("tsq: Where, Name and After must be text in UTF-8")
-	}
-	return nil
-}
-
-// listInto adds one reply to a page, and reports whether that reply covers the cluster.
-func (q *Queue[T]) listInto(ctx context.Context, scope *node, call jobCall, page *JobPage[T]) (isOfCluster bool, err error) {
-	reply, err := q.ask(ctx, scope, call)
-	if err != nil {
-		return false, err
-	}
-	for _, view := range reply.Page.Jobs {
-		page.Jobs = append(page.Jobs, foundJob[T](view))
-	}
-	page.Next, page.Complete = reply.Page.Next, page.Complete && reply.Page.Complete
-	page.Warnings = append(page.Warnings, reply.Page.Warnings...)
-	return reply.Scope == "cluster", nil
-}
-
-// listByNode fills a page from nodes without replication. A cursor is valid only at its node, so
-// the page's Next begins with that node's index in [Config.URLs].
-func (q *Queue[T]) listByNode(ctx context.Context, call jobCall, page *JobPage[T]) error {
-	nodes, first := q.client.nodes, 0
-	if given := call.After; given != "" {
-		index, after, hasIndex := strings.Cut(given, "@")
-		var err error
-		if first, err = strconv.Atoi(index); err != nil || !hasIndex || first < 0 || first >= len(nodes) {
-			return fmt.Errorf("tsq: After must be the Next of a page from a client with the same URLs, but is %.64q", given)
-		}
-		call.After = after
-	}
-	limit := cmp.Or(call.Limit, defaultPageJobs)
-	for i := first; i < len(nodes); i++ {
-		if call.Limit = limit - len(page.Jobs); call.Limit <= 0 {
-			page.Next = strconv.Itoa(i) + "@"
-			return nil
-		}
-		isOfCluster, err := q.listInto(ctx, nodes[i], call, page)
-		if page.Next != "" {
-			page.Next = strconv.Itoa(i) + "@" + page.Next
-		}
-		if err != nil || isOfCluster || page.Next != "" {
-			return err
-		}
-		call.After = ""
 	}
 	return nil
 }

@@ -239,7 +239,7 @@ func (q *Queue[T]) declareInBackground(settings []string) {
 	}
 	go func() {
 		defer q.declaring.Delete(key)
-		if err := q.declareEverywhere(context.Background(), settings); err != nil {
+		if err := q.declareWith(context.Background(), settings); err != nil {
 			q.client.log.Warn("tsq: cannot declare the queue", "topic", q.topic, "error", err)
 		}
 	}()

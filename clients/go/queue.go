@@ -3,9 +3,9 @@ package tsq
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -143,19 +143,11 @@ func (q *Queue[T]) Declare(ctx context.Context) error {
 	if err := q.check(ctx); err != nil {
 		return err
 	}
-	return q.declareEverywhere(ctx, nil)
+	return q.declareWith(ctx, nil)
 }
 
-func (q *Queue[T]) declareEverywhere(ctx context.Context, settings []string) error {
-	scopes, err := q.client.scopes(ctx)
-	if err != nil {
-		return err
-	}
-	send := q.whileEnabled(settings, func(context.Context, *node) error { return nil })
-	for _, scope := range scopes {
-		err = errors.Join(err, q.client.call(ctx, scope, send))
-	}
-	return err
+func (q *Queue[T]) declareWith(ctx context.Context, settings []string) error {
+	return q.client.call(ctx, nil, q.whileEnabled(settings, func(context.Context, *node) error { return nil }))
 }
 
 // whileAdding is like whileDeclared, and also turns on the settings that the options of the jobs need.
@@ -229,14 +221,14 @@ func (q *Queue[T]) sendDeclaration(ctx context.Context, n *node) error {
 	if err := n.refresh(ctx); err != nil {
 		return err
 	}
-	wanted := q.wanted
-	if wanted.Schedules != nil {
+	// nsqd then refuses a queue that each node would keep by itself.
+	if !q.namesItsNode() && slices.Contains(n.info.Load().Features, "several_nodes") {
+		query.Set("several_nodes", "true")
+	}
+	if q.wanted.Schedules != nil {
 		q.client.schedules.Store(q.topic, true)
 	}
-	if !q.client.keepsSchedules(n) {
-		wanted.Schedules = nil
-	}
-	reply, err := q.client.declare(ctx, n, query, wanted)
+	reply, err := q.client.declare(ctx, n, query, q.wanted)
 	if err != nil {
 		return err
 	}
@@ -250,26 +242,11 @@ func (q *Queue[T]) sendDeclaration(ctx context.Context, n *node) error {
 	q.finishRules.learn(reply)
 	q.keys.learn(reply.Settings)
 	q.states[n].unchecked.Store(&reply.Settings)
-	if err := q.divideRate(ctx, n, reply.Settings); err != nil {
-		return err
-	}
 	if err := q.enable(ctx, n, q.needed); err != nil {
 		return err
 	}
 	q.states[n].declared.Store(true)
 	return nil
-}
-
-// divideRate gives a node its share of the queue's rate, since nodes without replication cannot count
-// together. It never lowers their number, because another program may know more of them.
-func (q *Queue[T]) divideRate(ctx context.Context, n *node, settings Settings) error {
-	known, _ := settings["rate_nodes"].(float64)
-	count := len(q.client.nodes)
-	if n.isReplicated() || settings["rate_scope"] != "cluster" || int(known) >= count {
-		return nil
-	}
-	_, err := q.client.declare(ctx, n, channelQuery(q.topic, q.channel), declaration{Settings: Settings{"rate_nodes": count}})
-	return err
 }
 
 // enable turns settings on that have a cost, and so are left to the first job that needs them.

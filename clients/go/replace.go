@@ -55,18 +55,18 @@ func (q *Queue[T]) Update(ctx context.Context, id string, changes Changes[T]) (R
 	find := q.newCall("find", id)
 	find.MaxBytes, find.Headers = wholeBody, true
 	for reads := range maxUpdateReads {
-		found, err := q.askByID(ctx, find)
+		found, err := q.ask(ctx, find)
 		if err != nil {
 			return "", err
 		}
-		if found.rank() != rankNotStarted {
+		if !found.hasJobNotStarted() {
 			return found.Result, nil
 		}
 		job, fields, err := applyChanges(found.Job, *changed, changes.Priority != nil)
 		if err != nil {
 			return "", err
 		}
-		result, err := q.sendReplacement(ctx, found.scope, job, fields)
+		result, err := q.sendReplacement(ctx, job, fields)
 		if err != nil {
 			return "", err
 		}
@@ -155,10 +155,6 @@ func (q *Queue[T]) warnIfMoved(stored *jobView, changed *outgoing) {
 
 // addByCall is an add with the option Replace or Children.
 func (q *Queue[T]) addByCall(ctx context.Context, job *outgoing) error {
-	scope, err := q.scopeOfID(ctx, job.id)
-	if err != nil {
-		return err
-	}
 	fields := replacement{AfterRun: job.replace == ReplaceAfterRun}
 	if job.children != nil {
 		children := job.childFields()
@@ -167,7 +163,7 @@ func (q *Queue[T]) addByCall(ctx context.Context, job *outgoing) error {
 	if len(job.headers) > 0 {
 		fields.HeadersJSON = job.headers.encode()
 	}
-	result, err := q.sendReplacement(ctx, scope, job, fields)
+	result, err := q.sendReplacement(ctx, job, fields)
 	if hasCode(err, CodeIDTaken) {
 		job.status = StatusTaken
 		return nil
@@ -176,25 +172,8 @@ func (q *Queue[T]) addByCall(ctx context.Context, job *outgoing) error {
 	return err
 }
 
-// scopeOfID returns where to replace a job. Nodes without replication know only their own jobs, so a
-// replacement at any other than the one that has it would add a second job.
-func (q *Queue[T]) scopeOfID(ctx context.Context, id string) (*node, error) {
-	scopes, err := q.client.scopes(ctx)
-	if err != nil || len(scopes) == 1 {
-		return nil, err
-	}
-	// Unlike a find, this needs only the permission to publish.
-	call := q.newCall("cancel", id)
-	call.DryRun = true
-	known, err := q.askEach(ctx, scopes, call)
-	if err != nil || known.rank() == rankAbsent {
-		return scopes[0], err
-	}
-	return known.scope, nil
-}
-
 // sendReplacement takes the body, the key and the delay from the job, and the rest from the fields.
-func (q *Queue[T]) sendReplacement(ctx context.Context, scope *node, job *outgoing, fields replacement) (result Result, err error) {
+func (q *Queue[T]) sendReplacement(ctx context.Context, job *outgoing, fields replacement) (result Result, err error) {
 	if fields.Key = job.key; utf8.Valid(job.body) {
 		fields.Body = string(job.body)
 	} else {
@@ -204,8 +183,8 @@ func (q *Queue[T]) sendReplacement(ctx context.Context, scope *node, job *outgoi
 	if job.children != nil && job.replace == "" {
 		call.Op = "add"
 	}
-	call.EachNode, call.replacement = scope != nil, &fields
-	err = q.client.call(ctx, scope, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) error {
+	call.replacement = &fields
+	err = q.client.call(ctx, nil, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) error {
 		fields.DelayMs = max(wholeMilliseconds(job.delay()), 0)
 		reply, err := call.attempt(ctx, n)
 		if err == nil {

@@ -107,7 +107,7 @@ func renewLater[T any](queue weak.Pointer[Queue[T]]) {
 
 func (q *Queue[T]) renewSchedules(ctx context.Context, n *node) error {
 	incarnation, _ := q.incarnation.Load().(string)
-	if incarnation == "" || len(q.client.nodes) > 1 && !n.isReplicated() {
+	if incarnation == "" {
 		return nil
 	}
 	query := channelQuery(q.topic, q.channel)
@@ -133,17 +133,6 @@ func (s Schedule) checkTiming() error {
 		return nil
 	}
 	return &Error{Code: CodeInvalidSchedule, Detail: problem}
-}
-
-// keepsSchedules reports whether schedules are declared at an address. Nodes without replication
-// would each run them, so every program chooses the same one, whatever the order of its addresses.
-func (c *Client) keepsSchedules(n *node) bool {
-	for _, other := range c.nodes {
-		if other.url < n.url && !n.isReplicated() {
-			return false
-		}
-	}
-	return true
 }
 
 // warnOfUnsentSchedules is for a program that only makes a queue, and expects that to store its schedules.

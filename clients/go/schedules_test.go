@@ -63,12 +63,6 @@ func TestAQueueThatOnlyAddsRenewsItsSchedulesUntilItsClientIsClosed(t *testing.T
 	})
 }
 
-func TestSchedulesNeedOneNodeOrReplication(t *testing.T) {
-	queue, _, _ := separateNodes(t)
-	_, err := queue.Schedule(background, "a", tsq.Schedule{Every: time.Hour, Data: 1})
-	says(t, err, "one node or replication")
-}
-
 func TestScheduleIsRepeatedWhileItsPartitionHasNoLeader(t *testing.T) {
 	s := newStage(t, nil)
 	s.connect(quick, nil)

@@ -90,7 +90,7 @@ func (q *Queue[T]) Schedule(ctx context.Context, id string, schedule Schedule) (
 		return "", err
 	}
 	if needed := settingsFor(job); len(needed) > 0 {
-		if err := q.declareEverywhere(ctx, needed); err != nil {
+		if err := q.declareWith(ctx, needed); err != nil {
 			return "", err
 		}
 	}
@@ -98,7 +98,7 @@ func (q *Queue[T]) Schedule(ctx context.Context, id string, schedule Schedule) (
 	if call.Definition, err = definition.MarshalJSON(); err != nil {
 		return "", err
 	}
-	reply, err := q.askAboutSchedules(ctx, call)
+	reply, err := q.ask(ctx, call)
 	if err != nil {
 		return "", err
 	}
@@ -113,7 +113,7 @@ func (q *Queue[T]) Unschedule(ctx context.Context, id string) (Result, error) {
 	if err := q.checkScheduleID(ctx, id); err != nil {
 		return "", err
 	}
-	reply, err := q.askAboutSchedules(ctx, q.newChange("unschedule", id))
+	reply, err := q.ask(ctx, q.newChange("unschedule", id))
 	if err != nil {
 		return "", err
 	}
@@ -125,7 +125,7 @@ func (q *Queue[T]) FindSchedule(ctx context.Context, id string) (*FoundSchedule,
 	if err := q.checkScheduleID(ctx, id); err != nil {
 		return nil, err
 	}
-	reply, err := q.askAboutSchedules(ctx, q.newCall("find_schedule", id))
+	reply, err := q.ask(ctx, q.newCall("find_schedule", id))
 	if err != nil || reply.Schedule == nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (q *Queue[T]) ListSchedules(ctx context.Context, options *ListSchedulesOpti
 	}
 	call := q.newCall("list_schedules", "")
 	call.Prefix, call.listing = given.Prefix, &listing{Limit: given.Limit, After: given.After}
-	reply, err := q.askAboutSchedules(ctx, call)
+	reply, err := q.ask(ctx, call)
 	if err != nil {
 		return nil, err
 	}
@@ -165,18 +165,6 @@ func (q *Queue[T]) checkScheduleID(ctx context.Context, id string) error {
 		return fmt.Errorf("tsq: the id of a schedule must be 1 to %d bytes of text in UTF-8", maxScheduleIDBytes)
 	}
 	return nil
-}
-
-// askAboutSchedules refuses nodes without replication, since each could get its own copy of a schedule.
-func (q *Queue[T]) askAboutSchedules(ctx context.Context, call jobCall) (*callReply, error) {
-	scopes, err := q.client.scopes(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if len(scopes) > 1 {
-		return nil, &Error{Code: CodeNotSupported, Detail: "the schedules of a queue need one node or replication, but these addresses do not replicate"}
-	}
-	return q.ask(ctx, nil, call)
 }
 
 func foundSchedule(view *scheduleView) *FoundSchedule {

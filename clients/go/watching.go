@@ -178,14 +178,13 @@ func waitError(ctx context.Context, id string, err error) error {
 // follow returns the last update. It watches again after each failure, for as long as nsqd shows the job as pending.
 func (q *Queue[T]) follow(ctx context.Context, id, kind string, onChange func(*jobView) bool) (update, error) {
 	var failingSince time.Time
-	fields := watchFields{Topic: q.topic, Channel: q.channel, ID: id, For: kind, Identify: true}
+	fields := watchFields{Topic: q.topic, Channel: q.channel, ID: id, For: kind, Identify: true, EachNode: q.namesItsNode()}
 	find := q.newCall("find", id)
 	for failures := 0; ; failures++ {
-		n, isAlone, err := q.locate(ctx, find)
+		n, err := q.locate(ctx)
 		if err != nil {
 			return update{}, err
 		}
-		fields.EachNode = isAlone
 		last, err := n.follow(ctx, &fields, onChange)
 		if err == nil || !q.client.mayRetry(err) {
 			return last, err
@@ -200,32 +199,23 @@ func (q *Queue[T]) follow(ctx context.Context, id, kind string, onChange func(*j
 		}
 		sleep(ctx, q.client.pause(failures))
 		// This call waits for a failover, and declares a deleted queue again.
-		found, err := q.askByID(ctx, find)
+		found, err := q.ask(ctx, find)
 		if err != nil {
 			return last, err
 		}
-		if found.isDecisive() {
+		if found.hasJobPending() {
 			failingSince = time.Time{}
 		}
 	}
 }
 
-// locate returns where to watch a job, and whether that node answers only for itself.
-func (q *Queue[T]) locate(ctx context.Context, find jobCall) (chosen *node, isAlone bool, err error) {
-	scopes, err := q.client.scopes(ctx)
-	if err != nil {
-		return nil, false, err
-	}
-	if len(scopes) > 1 {
-		if found, err := q.askEach(ctx, scopes, find); err != nil || found.scope != nil {
-			return found.scope, true, err
-		}
-	}
+// locate returns where to watch a job.
+func (q *Queue[T]) locate(ctx context.Context) (chosen *node, err error) {
 	err = q.client.call(ctx, nil, q.whileDeclared(func(_ context.Context, n *node) error {
 		chosen = n
 		return nil
 	}))
-	return chosen, false, err
+	return chosen, err
 }
 
 // follow makes one attempt, and adds the message id to fields. If its error matches ErrUnavailable, the job may be watched again.

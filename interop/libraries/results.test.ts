@@ -62,19 +62,11 @@ async function playAll(
   )
 }
 
-test('results on one node, and on two without replication', OPTIONS, async (t) => {
+test('results on one node', OPTIONS, async (t) => {
   const drivers = await prepareOrSkip(t, () => Promise.all(LANGUAGES.map(buildDriver)))
   if (drivers === undefined) return
   await using nsqd = await NsqdProcess.start({ killsOnDispose: true })
-  await using other = await NsqdProcess.start({ killsOnDispose: true })
   await playAll(t, drivers, [nsqd])
-  for (const driver of drivers) {
-    const scene = new Scene(t, driver, [nsqd, other])
-    const urls = [`http://${other.httpAddress}`]
-    await scene.caller({ urls }).add({ to: 'ann', ms: 300, result: 7 }, { id: 'elsewhere' })
-    scene.worker(1)
-    assert.deepEqual(await scene.caller().call('result', { id: 'elsewhere' }), { result: 7 })
-  }
 })
 
 test('a wait stays with its job when it must watch again', OPTIONS, async (t) => {

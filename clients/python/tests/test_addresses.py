@@ -119,7 +119,7 @@ def test_an_older_nsqd_is_refused_by_name(proxy, url, topic):
         with pytest.raises(RefusedError, match=f"NOT_SUPPORTED: {proxy.url} .*older than tsq 0.9"):
             call()
     assert set(proxy.paths) == {"/info"}
-    assert Queue(topic, [proxy.url, url]).add(1).status == "added"
+    assert Client([proxy.url, url]).publish(topic, 1).status == "added"
 
 
 def test_a_consumer_outlives_a_refusal_that_comes_after_its_start(proxy, topic, caplog):
@@ -133,23 +133,30 @@ def test_a_consumer_outlives_a_refusal_that_comes_after_its_start(proxy, topic, 
 def test_a_node_that_cannot_keep_the_durability_is_passed_over(proxy, url, topic):
     refusals = [(503, b'{"message":"DURABILITY_UNAVAILABLE"}')] * 100
     proxy.faults = {"/pub": refusals, "/pub/batch": refusals}
-    queue = Queue(topic, [proxy.url, url])
-    assert queue.find(queue.add(1).id).state == "waiting"
+    queue = Queue(topic, url)
+    queue.declare()
     Client([proxy.url, url]).publish(topic, 2, id="event")
-    assert queue.find("event").data == 2 and len(refusals) <= 98
+    assert queue.find("event").data == 2 and len(refusals) < 100
 
 
 def test_a_queue_that_one_node_replicates_is_not_kept_on_one_disk_by_another(
     proxy, topic, tmp_path_factory
 ):
-    proxy.rewrite = lambda body: body.replace(b'"synced"', b'"replicated"')
+    def as_member(body):
+        return body.replace(b'"synced"', b'"replicated"').replace(b'"several_nodes"', b'"other"')
+
+    proxy.rewrite = as_member
     with Nsqd(tmp_path_factory.mktemp("lone")) as lone:
-        queue = Queue(topic, [proxy.url, lone.url], lease=3)
+        queue = Queue(topic, [proxy.url, lone.url], lease=3, timeout=2)
         proxy.faults["/pub"] = [(503, b'{"message":"EXITING"}')] * 1000
         with pytest.raises(UnavailableError):
             queue.add(2, id="a", enqueue_timeout=2)
         assert get(f"{lone.url}/topic/settings?topic={topic}")["own"]["durability"] == "replicated"
         assert Queue(topic, lone.url).find("a") is None
+        # Nor does that node answer for the cluster.
+        proxy.faults["/calls"] = [(503, b'{"message":"EXITING"}')] * 1000
+        with pytest.raises(UnavailableError):
+            queue.find("a")
 
 
 def test_events_are_synced_unless_their_topic_states_another_level(url, topic):
@@ -230,13 +237,6 @@ def test_a_worker_asks_again_what_is_behind_an_address_after_a_failure(proxy, to
     with working(queue, lambda job: None):
         reaches(queue, ids[1], "finished")
     assert proxy.paths.count("/info") == 3
-
-
-def test_nodes_that_have_become_a_cluster_are_asked_as_one(proxy, topic, listener_url):
-    queue = Queue(topic, [proxy.url, listener_url], timeout=60)
-    queue.add(1, id="a")
-    proxy.rewrite = lambda body: body.replace(b'"features":', b'"peers":[],"features":')
-    assert queue.find("b") is None  # The second address is silent.
 
 
 def test_a_name_that_does_not_resolve_is_looked_up_again(url, topic, monkeypatch):

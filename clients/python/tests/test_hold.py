@@ -4,9 +4,9 @@ import time
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from support import Nsqd, get, reaches, until
+from support import get, reaches, until
 
-from tsq import HoldQueue, Queue, UnavailableError
+from tsq import HoldQueue, Queue
 from tsq.testing import FakeServer
 
 
@@ -64,13 +64,3 @@ def test_a_handler_in_a_child_process_holds_its_queue(queue, url, script):
     script("queue.work(lambda job: tsq.HoldQueue('1h'), processes=True)")
     reaches(queue, "a", "delayed")
     assert until(lambda: held_for(url, queue.name)) == 60
-
-
-def test_a_hold_reaches_the_other_nodes_if_one_has_stopped(topic, url, tmp_path):
-    with Nsqd(tmp_path) as other:
-        both = Queue(topic, [other.url, url], timeout=2)
-        both.hold("1h")
-        assert [held_for(one, topic) for one in (other.url, url)] == [60, 60]
-    with pytest.raises(UnavailableError):
-        both.hold("2h")
-    assert held_for(url, topic) == 120

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 import pytest
 
-from tsq import AsyncQueue, Queue, RefusedError, UnavailableError
+from tsq import AsyncQueue, Client, Queue, RefusedError, UnavailableError
 from tsq._http.node import Node
 from tsq._http.response import BadResponse, ResponseReader
 from tsq._http.waiting import MAX_CALLS, Waiter, run
@@ -115,7 +115,7 @@ def test_a_slow_lookup_fails_only_a_hurried_call_and_its_answer_is_kept(url, top
 
 def test_a_short_timeout_leaves_time_for_the_second_address(queue, url, listener_url):
     queue.declare()
-    assert Queue(queue.name, [listener_url, url]).add(1, enqueue_timeout=3).status == "added"
+    assert Client([listener_url, url], timeout=3).publish(queue.name, 1).status == "added"
 
 
 def test_a_busy_queue_keeps_the_connection_of_its_declaration(url, topic, monkeypatch):

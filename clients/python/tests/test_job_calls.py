@@ -9,9 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
 
 import pytest
-from support import Nsqd, reaches, working
+from support import reaches, working
 
-from tsq import AsyncQueue, Client, JobCounts, Queue, RefusedError, Reject, UnavailableError
+from tsq import AsyncQueue, Client, Queue, RefusedError, Reject, UnavailableError
 from tsq._http.node import Node
 from tsq.testing import FakeServer
 
@@ -241,25 +241,3 @@ def test_reuse_id_frees_the_id_of_a_job_that_has_ended(queue, is_fake):
         assert statuses == ["duplicate", "added", "duplicate"]
         with pytest.raises(ValueError, match="reuse_id needs an id"):
             queue.add(3, reuse_id=True)
-
-
-def test_calls_cover_all_nodes_that_do_not_replicate(queue, url, tmp_path_factory):
-    def reject(job):
-        raise Reject
-
-    with Nsqd(tmp_path_factory.mktemp("other")) as other:
-        far, both = Queue(queue.name, other.url, lease=5), Queue(queue.name, [url, other.url])
-        far.add(1, id="dead")
-        with working(far, reject):
-            reaches(far, "dead", "dead")
-        far.add(2, id="far", delay=60)
-        queue.add(3, id="near")
-        assert both.counts() == JobCounts(waiting=1, delayed=1, running=0, dead=1)
-        assert both.update("far", data=4) and both.promote("far") and both.retry("dead")
-        assert [(job.id, job.data) for job in far.list().jobs] == [("far", 4), ("dead", 1)]
-
-        pages = [both.list(limit=1)]
-        while pages[-1].next:
-            pages.append(both.list(limit=1, after=pages[-1].next))
-        assert sorted(job.id for page in pages for job in page.jobs) == ["dead", "far", "near"]
-        assert len(both.list().jobs) == 3

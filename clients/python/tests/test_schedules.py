@@ -6,7 +6,7 @@ import threading
 from contextlib import nullcontext
 
 import pytest
-from support import Nsqd, get, until, working
+from support import get, until, working
 
 from tsq import AsyncQueue, Queue, RefusedError, Schedule
 from tsq._calls import renewal
@@ -66,12 +66,6 @@ def test_wrong_schedules_are_refused(queue):
         queue.schedule("a", Schedule(1, cron="0 25 * * *"))
 
 
-def test_nodes_that_do_not_replicate_are_refused(topic, url, tmp_path):
-    with Nsqd(tmp_path) as other, pytest.raises(RefusedError, match="one node or replication"):
-        Queue(topic, [url, other.url]).schedule("a", DAILY)
-
-
-@pytest.mark.parametrize("server", [nullcontext, FakeServer])
 def test_a_declared_schedule_takes_no_key_that_its_queue_ignores(topic, url, server):
     schedules = {"daily": Schedule(1, every=3600, key="ann")}
     with server():

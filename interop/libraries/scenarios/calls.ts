@@ -94,9 +94,9 @@ export const CALLS: Scenarios = {
     )
   },
 
-  async 'replaces a job on the node that has it, also while it runs'(stage) {
+  async 'replaces a job, also while it runs'(stage) {
     await stage.caller().add(ANN, { id: 'one' })
-    const caller = stage.caller({ urls: [`http://${stage.servers.other.httpAddress}`, stage.url] })
+    const caller = stage.caller()
     const statusOf = async (replace: unknown): Promise<unknown> =>
       (await caller.add({ to: 'bob', ms: DAY_MS }, { id: 'one', replace })).status
     assert.equal(await statusOf(true), 'replaced')
@@ -113,16 +113,13 @@ export const CALLS: Scenarios = {
     assert.deepEqual(pick(await stage.queue().find('a'), 'state', 'attempts'), ['dead', 3])
   },
 
-  async 'declares a schedule on one of several nodes, and deletes it when it is left out'(stage) {
-    const nodes = [stage.nsqd, stage.servers.other]
-    const urls = nodes.map(({ httpAddress }) => `http://${httpAddress}`)
+  async 'declares a schedule, and deletes it when it is left out'(stage) {
     const countWith = async (config: object): Promise<number> => {
-      await stage.caller({ urls: urls.toReversed(), ...config }).find('asks every node')
-      const lists = await Promise.all(nodes.map((node) => node.get('/schedules')))
-      return lists.filter((list) => list.includes(`"${stage.topic}.tick"`)).length
+      await stage.caller(config).find('declares the queue')
+      return Number((await stage.nsqd.get('/schedules')).includes(`"${stage.topic}.tick"`))
     }
     const schedules = { tick: { every: '1s', data: ANN, name: 'report' } }
-    const [job] = await stage.worker({ urls, schedules }).seen('begin')
+    const [job] = await stage.worker({ schedules }).seen('begin')
     assert.deepEqual(pick(job, 'subject', 'name'), ['änn', 'report'])
     assert.deepEqual(
       [await countWith({ schedules }), await countWith({}), await countWith({ schedules: {} })],

@@ -86,25 +86,12 @@ export const CONNECTIONS: Scenarios = {
     const proxy = await stage.proxy()
     proxy.faultFor = () => 'silent'
     const config = { urls: [proxy.url, stage.url], leaseMs: SHORT_LEASE_MS }
-    const [caller, worker] = [stage.caller(config), stage.worker(config)]
-    for (let i = 0; i < 20; i++) await caller.add({ to: `${i}` })
-    await worker.seen('end', 20)
-    assert.ok(proxy.count('/info') < 20, 'not every add has waited for it')
+    const [caller, worker] = [stage.caller(config), stage.worker({ ...config, channel: 'audit' })]
+    for (let i = 0; i < 20; i++) await caller.publish('00')
+    await worker.seen('message', 20)
+    assert.ok(proxy.count('/info') < 20, 'not every publish has waited for it')
     proxy.fail({})
     await until('it is polled again', () => proxy.count('/receive') > 0, PATIENT)
-  },
-
-  async 'covers all addresses of nodes that do not replicate'(stage) {
-    const { other } = stage.servers
-    const urls = [stage.url, `http://${other.httpAddress}`]
-    const [here, there] = [stage.caller({ urls }), stage.caller({ urls: urls.toReversed() })]
-    await there.add({ to: 'cancelled' }, { id: 'far' })
-    assert.deepEqual(pick(await here.find('far'), 'state'), ['waiting'])
-    assert.equal(await here.cancel('far'), true)
-    assert.equal(await here.find('far'), null)
-    for (const caller of [here, there, here, there]) await caller.add({ to: 'ann' })
-    await stage.worker({ urls }).seen('end', 4)
-    for (const nsqd of [stage.nsqd, other]) await nsqd.drained(stage.topic, 'workers')
   },
 
   async "works with TLS, a client certificate and an application's permissions"(stage) {

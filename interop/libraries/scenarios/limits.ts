@@ -69,19 +69,6 @@ export const LIMITS: Scenarios = {
     assert.deepEqual([begun[0]!['id'], begun[1]!['id']], ['report', 'report'])
   },
 
-  async 'divides a rate among nodes that do not replicate'(stage) {
-    const nodes = [stage.nsqd, stage.servers.other]
-    const urls = nodes.map(({ httpAddress }) => httpAddress)
-    await stage.caller({ urls, settings: { rate: '10/h' } }).find('asks every node')
-    // A program that knows fewer nodes must not raise their shares.
-    await stage.caller({ settings: { rate: '10/h' } }).find('declares the queue')
-    for (const node of nodes) {
-      const view = await node.get(`/topic/settings?topic=${stage.topic}&channel=workers`)
-      const { settings } = JSON.parse(view) as { settings: object }
-      assert.deepEqual(pick(settings, 'rate_scope', 'rate_nodes'), ['cluster', 2])
-    }
-  },
-
   async 'declares a rate for the whole queue, unless a scope is given'(stage) {
     const scopeWith = async (topic: string, settings: object): Promise<unknown> => {
       await stage.caller({ topic, settings }).find('declares the queue')

@@ -164,7 +164,7 @@ class JobMethods[Data](_Methods):
         return run_blocking(operations.children(self._jobs, Waiter(), self._channel.topic, id))
 
     def counts(self) -> JobCounts:
-        """Count the jobs in each state. It fails while a node that may have some is away."""
+        """Count the jobs in each state."""
         return run_blocking(operations.count(self._jobs, Waiter()))
 
     def pause(self) -> None:
@@ -183,7 +183,6 @@ class JobMethods[Data](_Methods):
         """Start no job, on any worker, for this long or until this time. Running jobs continue.
 
         An earlier hold that lasts longer stays in effect, and None ends any hold but an operator's.
-        It fails if a node stays unreachable, though the others keep the hold.
         """
         run_blocking(self._jobs.set_hold(Waiter(), None if delay is None else Hold.of(delay)))
 

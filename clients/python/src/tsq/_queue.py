@@ -401,7 +401,7 @@ class Queue[Data = Any](_BaseQueue, Closing, JobMethods[Data], ScheduleMethods):
         run_blocking(self._jobs.declare(Waiter()))
 
     def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
-        """Look a job up. Returns None only if every node was asked, and none knows it.
+        """Look a job up. Returns None only if nsqd is sure that it has none.
 
         A job that is still in the outbox is found only with a `transaction`, as `add` takes it.
         Where `result` needs that argument, this needs it too.

@@ -30,7 +30,7 @@ class Updates(Protocol):
 class Source(Protocol):
     """What `NodeUpdates` needs from `Jobs`."""
 
-    async def locate(self, waiter: Waiter, find: Json) -> tuple[Node, bool]: ...
+    async def locate(self, waiter: Waiter) -> Node: ...
 
     async def answer(self, waiter: Waiter, call: Json) -> Json: ...
 
@@ -97,7 +97,7 @@ class NodeUpdates:
     ) -> None:
         self._source = source
         self._transport = channel.transport
-        self._fields = channel.names | fields | {"identify": True}
+        self._fields = channel.call_fields | fields | {"identify": True}
         self._find: Json = {"op": "find", "id": fields["id"]}
         self._is_in_outbox = is_in_outbox
         self._has_read_outbox = False
@@ -134,9 +134,9 @@ class NodeUpdates:
                 return {"outcome": "changed", "job": {"id": id, "state": "outbox", "attempts": 0}}
             self._is_in_outbox = None
         if self._current is None:
-            node, is_alone = await self._source.locate(self._limited(waiter, deadline), self._find)
+            node = await self._source.locate(self._limited(waiter, deadline))
             watcher = self._source.watcher_at(node, waiter)
-            self._current = node, watcher, watcher.begin(self._fields | {"each_node": is_alone})
+            self._current = node, watcher, watcher.begin(dict(self._fields))
         node, watcher, watch = self._current
         update = await watcher.take(watch, waiter, deadline - time.monotonic())
         if update is None or (isinstance(update, dict) and "code" not in update):

@@ -1,4 +1,4 @@
-"""Sends a queue's jobs to nsqd or the outbox, and its calls to the nodes that can answer them."""
+"""Sends a queue's jobs to nsqd or the outbox, and its calls to any node of its connection."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -11,9 +11,8 @@ from .._http.waiting import AsyncWaiter, Waiter
 from .._http.watcher import Watcher
 from .._models import Added, Json
 from .._runtime import PerProcess
-from . import operations, schedules
+from . import operations
 from .children import as_row
-from .each_node import EachNode
 from .effects import warn_of_missing_key
 from .following import NodeUpdates, Updates
 from .hold import Hold, set_hold
@@ -190,23 +189,8 @@ class Jobs:
 
     async def answer(self, waiter: Waiter, call: Json, needs: Needs = frozenset()) -> Json:
         """Implements `operations.Server`."""
-        call = call | self._channel.names
-        if (each := await self._each_node(waiter, needs)) is None:
-            return await self._ask(waiter, needs, call, None)
-        if call["op"] in schedules.OPERATIONS:
-            rule = "the schedules of a queue need one node or replication"
-            raise RefusedError("NOT_SUPPORTED", f"{rule}, but these addresses do not replicate")
-        return await each.answer(call)
-
-    async def _ask(self, waiter: Waiter, needs: Needs, call: Json, node: Node | None) -> Json:
-        return await self._channel.call(waiter, partial(send_call, call), node, needs)
-
-    async def _each_node(self, waiter: Waiter, needs: Needs) -> EachNode | None:
-        """None if any node can answer for all."""
-        if not (nodes := [one for one in await self._transport.scopes(waiter) if one is not None]):
-            return None
-        ask = partial(self._ask, waiter, needs)
-        return EachNode(nodes, ask, waiter, self._transport.request_timeout)
+        send = partial(send_call, call | self._channel.call_fields)
+        return await self._channel.call(waiter, send, needs=needs)
 
     def follow(self, id: str, kind: str, transaction: object) -> Updates:
         in_outbox = None if transaction is None else partial(self._is_in_outbox, id, transaction)
@@ -220,11 +204,9 @@ class Jobs:
             set_aside.check(await operations.view_of(self, waiter, id))
         return False
 
-    async def locate(self, waiter: Waiter, find: Json) -> tuple[Node, bool]:
-        """Where to watch a job, and whether that node answers only for itself."""
-        if (each := await self._each_node(waiter, frozenset())) is None:
-            return await self._channel.call(waiter, _chosen_node), False
-        return await each.locate(find | self._channel.names), True
+    async def locate(self, waiter: Waiter) -> Node:
+        """Where to watch a job."""
+        return await self._channel.call(waiter, _chosen_node)
 
     def watcher_at(self, node: Node, waiter: Waiter) -> Watcher:
         """Keeping the latest one saves the next wait a request."""
@@ -235,10 +217,9 @@ class Jobs:
     async def set_paused(self, waiter: Waiter, is_paused: bool) -> None:
         path = "/channel/pause" if is_paused else "/channel/unpause"
         query = self._channel.names | {"cluster": "true", "request_id": operations.new_token()}
-        for scope in await self._transport.scopes(waiter):
-            await self._channel.call(
-                waiter, lambda node, waiter: node.send("POST", path, waiter, query), scope
-            )
+        await self._channel.call(
+            waiter, lambda node, waiter: node.send("POST", path, waiter, query)
+        )
 
     async def set_hold(self, waiter: Waiter, hold: Hold | None) -> None:
         await set_hold(self._channel, waiter, hold)

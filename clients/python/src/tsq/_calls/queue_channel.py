@@ -2,7 +2,6 @@
 
 import math
 import threading
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -24,12 +23,15 @@ Needs = frozenset[str]
 """Settings that have a cost, so that only the first job that needs one turns it on."""
 
 UNDECLARED = ("IDS_NOT_TRACKED", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
+SEVERAL_NODES = "several_nodes"
+"""A parameter of a declaration, and the feature of an nsqd that takes it."""
 
 
 class QueueChannel(Channel):
     """A queue's channel. It is declared at each address before its use, and after a deletion.
 
-    Simultaneous calls share each declaration.
+    Simultaneous calls share each declaration. With several addresses, nsqd refuses it unless the
+    queue is replicated, so that any node answers for the whole queue.
     """
 
     def __init__(
@@ -43,10 +45,13 @@ class QueueChannel(Channel):
     ) -> None:
         super().__init__(transport, topic, name)
         self.settings = settings
+        self.call_fields: Json = {**self.names, "each_node": len(transport.nodes) == 1}
+        """For each call. A single address names the queue's node, whatever discovery lists."""
         self._schedules = schedules
+        fields = (field for one in (schedules or {}).values() for field in one)
+        self._needs_of_schedules = settings_for(f"##{field}" for field in fields)
         self._renewal = PerProcess(Renewal)
         self._version = {"version": version} if version else {}
-        self._declare_schedules_at = 0.0
         self._incarnation: str | None = None
         self._declared: dict[Node, Needs] = {}
         self._deletions = 0
@@ -145,9 +150,7 @@ class QueueChannel(Channel):
 
     async def declare_now(self, waiter: Waiter) -> None:
         self._declared.clear()
-        for scope in await self.transport.scopes(waiter):
-            await self.transport.call(waiter, partial(self._declare_settings, frozenset()), scope)
-        await self.transport.call(waiter, self._declare_schedules)
+        await self.transport.call(waiter, partial(self._declare_settings, frozenset()))
 
     def declare_soon(self, needs: Needs) -> None:
         """Declare the queue for a job in the outbox, whose transaction must not wait for nsqd."""
@@ -173,9 +176,6 @@ class QueueChannel(Channel):
         self, send: Attempt[T], needs: Needs, node: Node, waiter: Waiter
     ) -> T:
         await self._declare_settings(needs, node, waiter)
-        if self._declare_schedules_at <= time.monotonic():
-            try_schedules = partial(self._try_schedules, node, waiter)
-            await share_step((self, node, "schedules"), node.url, waiter, try_schedules)
         deletions = self._deletions
         try:
             return await send(node, waiter)
@@ -187,12 +187,12 @@ class QueueChannel(Channel):
                 self._deletions += 1
                 self._incarnation = None
                 self._declared.clear()
-                self._declare_schedules_at = 0
             raise UnavailableError(error.code, error.detail) from error
 
     async def _declare_settings(self, needs: Needs, node: Node, waiter: Waiter) -> None:
         if self._schedules is not None:
             self._renewal.get().start(self)
+            needs |= self._needs_of_schedules
         if node not in self._declared:
             declare = partial(self._declare_queue, node, waiter)
             await share_step((self, node, "queue"), node.url, waiter, declare)
@@ -204,14 +204,14 @@ class QueueChannel(Channel):
         if node in self._declared:
             return  # Another thread has just done it.
         # With `repeat`, nsqd keeps what newer code has declared in the meantime.
-        repeat = {"repeat": known} if (known := self._incarnation) else {}
+        query = {"repeat": known} if (known := self._incarnation) else {}
+        if len(self.transport.nodes) > 1 and SEVERAL_NODES in (await node.info(waiter))["features"]:
+            query[SEVERAL_NODES] = "true"
         declaration: Json = {"settings": self.settings, **self._version}
-        # nsqd warns of schedules that a queue gets only after its first declaration.
-        if self._schedules is not None and await self._covers_all(node, waiter):
+        if self._schedules is not None:
             declaration["schedules"] = self._schedules
-        declared = await self.declare(node, waiter, declaration, queue="true", **repeat)
+        declared = await self.declare(node, waiter, declaration, queue="true", **query)
         self._incarnation = declared["incarnation"]
-        await self._divide_rate(declared["settings"], node, waiter)
         self._declared.setdefault(node, frozenset())
 
     async def _enable(self, needs: Needs, node: Node, waiter: Waiter) -> None:
@@ -224,54 +224,13 @@ class QueueChannel(Channel):
         if (enabled := self._declared.get(node)) is not None:
             self._declared[node] = enabled | needs
 
-    async def _try_schedules(self, node: Node, waiter: Waiter) -> None:
-        try:
-            await self._declare_schedules(node, waiter)
-        except UnavailableError as error:
-            # They may belong to a node that is down, and jobs need not wait for that.
-            log.warning("%s: cannot declare the schedules yet: %s", self.topic, str(error))
-            self._declare_schedules_at = time.monotonic() + 2 * self.transport.lease
-
-    async def _divide_rate(self, settings: Json, node: Node, waiter: Waiter) -> None:
-        """Nodes that do not replicate cannot count a rate together, so each gets a share."""
-        count = len(self.transport.nodes)
-        if settings.get("rate_scope") != "cluster" or int(settings["rate_nodes"]) >= count:
-            return
-        if not await self._covers_all(node, waiter):
-            await self.declare(node, waiter, {"settings": {"rate_nodes": count}})
-
-    async def _declare_schedules(self, node: Node, waiter: Waiter) -> None:
-        if (schedules := self._schedules) is not None:
-            needs = settings_for(f"##{field}" for one in schedules.values() for field in one)
-            await self._declare_settings(needs, node, waiter)
-            if not await self._covers_all(node, waiter):
-                for holder, own in (await self._place_schedules(schedules, waiter)).items():
-                    await self._declare_settings(needs, holder, waiter)
-                    await self.declare(holder, waiter, {"schedules": own, **self._version})
-        self._declare_schedules_at = math.inf
-
     async def renew_schedules(self, waiter: Waiter) -> None:
         """Tell nsqd that a running instance lists them. See docs/dev/schedules.md."""
 
         async def renew(node: Node, waiter: Waiter) -> None:
-            if (known := self._incarnation) and await self._covers_all(node, waiter):
+            if known := self._incarnation:
                 query = self.names | {"repeat": known, "renew": "true"}
                 renewal = {"schedules": self._schedules, **self._version}
                 await node.send_json("PUT", "/channel/declare", waiter, query, renewal)
 
         await self.transport.call(waiter, renew)
-
-    async def _covers_all(self, node: Node, waiter: Waiter) -> bool:
-        return len(self.transport.nodes) == 1 or "peers" in await node.info(waiter)
-
-    async def _place_schedules(self, schedules: Json, waiter: Waiter) -> dict[Node, Json]:
-        """Without replication, each node that has a schedule would add its job, so one gets it."""
-        nodes = sorted(self.transport.nodes, key=lambda one: one.url)
-        placed: dict[Node, Json] = {}
-        for one in nodes:
-            listed = (await one.send_json("GET", "/schedules", waiter))["schedules"]
-            if names := {its["name"] for its in listed if its["topic"] == self.topic}:
-                placed[one] = {name: schedules[name] for name in names & schedules.keys()}
-        new = schedules.keys() - {*own for own in placed.values()}
-        placed.setdefault(nodes[0], {}).update({name: schedules[name] for name in new})
-        return placed

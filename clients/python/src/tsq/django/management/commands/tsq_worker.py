@@ -167,7 +167,6 @@ def _log_other_settings(queue: Queue) -> None:
     with suppress(TsqError):  # The worker meets the same error, and reports it.
         others = run(queue._channel.other_settings(Waiter()))
         others.pop("partitions", None)  # The cluster chooses it, and it cannot be reset.
-        others.pop("rate_nodes", None)  # It follows from the number of nodes.
         pairs = [f"{name}={value}" for name, value in others.items()]
         if text := " ".join(pair for pair in pairs if pair not in _AUTOMATIC_SETTINGS):
             log.info("%s: in force, but not given in TASKS: %s", queue.name, printable(text))
