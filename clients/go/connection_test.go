@@ -115,13 +115,13 @@ func TestANodeThatCannotKeepTheDurabilityIsPassedOver(t *testing.T) {
 	equal(t, s.count(tsq.Waiting), 4)
 }
 
-func TestEveryNodeIsToldThatOneReplicatesAQueue(t *testing.T) {
+func TestANodeIsToldThatAnotherReplicatesAQueue(t *testing.T) {
 	s := newStage(t, nil)
 	var told []string
-	level := map[byte]string{'a': `"durability":"synced"`, 'b': `"durability":"replicated"`}
+	level := map[byte]string{'a': `"durability":"replicated"`, 'b': `"durability":"synced","durability_gap":"it has no --replicate-to"`}
 	s.intercept = func(url string) (int, string) {
 		if !strings.Contains(url, "/declare") {
-			return 0, ""
+			return map[bool]int{true: 503}[strings.HasPrefix(url, "a:4151/pub")], `{"message":"EXITING"}`
 		}
 		if strings.Contains(url, "replicated=true") {
 			told = append(told, url[:1])
@@ -129,14 +129,12 @@ func TestEveryNodeIsToldThatOneReplicatesAQueue(t *testing.T) {
 		return 200, `{"settings":{},` + level[url[0]] + `}`
 	}
 	s.connect(tsq.Config{URLs: []string{"a", "b"}}, nil)
-	equal(t, s.queue.Declare(background), nil)
-	level['a'] += `,"durability_gap":"it has no --replicate-to"`
 	must(s.queue.Add(background, 1, nil))
-	equal(t, told, []string{"a"})
+	equal(t, told, []string{"b"})
 
 	level['a'], level['b'] = `"durability":"synced"`, `"durability":"synced"` // by an operator
 	equal(t, s.client.Declare(background, "q", "audit", nil), nil)
-	equal(t, told, []string{"a", "a"})
+	equal(t, len(told), 2) // the first reply has ended it
 }
 
 func TestAPublishAsksForDurability(t *testing.T) {

@@ -56,23 +56,22 @@ func IsLastAttempt(ctx context.Context) bool {
 
 // Queue is a queue of jobs whose data has the type T.
 type Queue[T any] struct {
-	client       *Client
-	topic        string
-	channel      string
-	outboxTable  string
-	wanted       declaration
-	needed       []string     // the settings that its schedules need
-	invalid      error        // what is wrong with its options
-	declaring    sync.Map     // see declareInBackground
-	incarnation  atomic.Value // a string that identifies the topic, from the last declaration
-	deletions    atomic.Int64 // how often the queue was found to be missing
-	isReplicated atomic.Bool  // whether a declaration has ever shown that
-	isRenewing   atomic.Bool  // see keepRenewing
-	finishRules  finishRules
-	keys         keyUse
-	outboxIDs    recentIDs  // of the jobs that it has added in a transaction
-	directIDs    *recentIDs // of those that it has added without one; nil unless it names an outbox
-	states       map[*node]*queueState
+	client      *Client
+	topic       string
+	channel     string
+	outboxTable string
+	wanted      declaration
+	needed      []string     // the settings that its schedules need
+	invalid     error        // what is wrong with its options
+	declaring   sync.Map     // see declareInBackground
+	incarnation atomic.Value // a string that identifies the topic, from the last declaration
+	deletions   atomic.Int64 // how often the queue was found to be missing
+	isRenewing  atomic.Bool  // see keepRenewing
+	finishRules finishRules
+	keys        keyUse
+	outboxIDs   recentIDs  // of the jobs that it has added in a transaction
+	directIDs   *recentIDs // of those that it has added without one; nil unless it names an outbox
+	states      map[*node]*queueState
 }
 
 // queueState is what a queue has declared at one address.
@@ -233,11 +232,6 @@ func (q *Queue[T]) sendDeclaration(ctx context.Context, n *node) error {
 		return err
 	}
 	q.incarnation.Store(reply.Incarnation)
-	if reply.Durability == "replicated" && !q.isReplicated.Swap(true) {
-		for _, state := range q.states {
-			state.declared.Store(false) // the other nodes have yet to be told
-		}
-	}
 	q.states[n].longestRunTime.Store(reply.Limits.MaxOwnRunTimeMs * int64(time.Millisecond))
 	q.finishRules.learn(reply)
 	q.keys.learn(reply.Settings)

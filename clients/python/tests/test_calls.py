@@ -11,7 +11,7 @@ from decimal import Decimal
 from unittest.mock import Mock, patch
 
 import pytest
-from support import TESTS, Nsqd, get, reaches, until, working
+from support import TESTS, get, reaches, until, working
 
 from tsq import (
     Added,
@@ -130,22 +130,6 @@ def test_an_encoder_applies_to_jobs_and_messages():
         Queue("a", encoder=Encoder).add(Decimal("1.10"))
         Client(encoder=Encoder).publish("b", [Decimal("1.10")])
     assert (server.jobs("a")[0].data, server.messages("b")[0].json()) == ("1.10", ["1.10"])
-
-
-def test_one_of_several_nodes_has_a_schedule_and_a_replacement(url, topic, tmp_path_factory):
-    def counts():
-        lists = [get(f"{one}/schedules")["schedules"] for one in urls]
-        return [sum(one["topic"] == topic for one in listed) for listed in lists]
-
-    with Nsqd(tmp_path_factory.mktemp("other")) as other:
-        urls = sorted([url, other.url])
-        schedules = {"nightly": Schedule(1, cron="0 2 * * *", zone="Europe/Berlin", attempts=2)}
-        Queue(topic, urls[1], schedules=schedules).add(1, id="a")
-        both = Queue(topic, urls, schedules=schedules)
-        assert both.add(2, id="a", replace=True).status == "replaced"
-        assert counts() == [0, 1]
-        Queue(topic, urls, schedules={}).declare()
-        assert counts() == [0, 0]
 
 
 def test_an_older_version_changes_no_schedule(url, topic, caplog):

@@ -66,6 +66,7 @@ def test_wrong_schedules_are_refused(queue):
         queue.schedule("a", Schedule(1, cron="0 25 * * *"))
 
 
+@pytest.mark.parametrize("server", [nullcontext, FakeServer])
 def test_a_declared_schedule_takes_no_key_that_its_queue_ignores(topic, url, server):
     schedules = {"daily": Schedule(1, every=3600, key="ann")}
     with server():

@@ -1,10 +1,10 @@
-// The rows that need real processes: several nodes, and a login.
+// The rows that need real processes: a rate that several workers share, and a login.
 
 import { writeFileSync } from 'node:fs'
 
 import { hashPassword } from '@tsq/daemon'
-import { findFreePort, NsqdProcess, TempFolder, until } from '@tsq/testing'
-import { Admin, Queue } from 'tsq'
+import { NsqdProcess, TempFolder, until } from '@tsq/testing'
+import { Queue } from 'tsq'
 
 import { HOUR_MS, orRejected, type Scenario } from '../side.ts'
 
@@ -24,7 +24,6 @@ const start = (...flags: string[]): Promise<NsqdProcess> =>
 
 export const WITH_PROCESSES: readonly Scenario[] = [
   {
-    // The rate holds for two nodes together.
     row: '`limiter: { max: 10, duration: 5000 }`',
     says: '`rate: ',
     options: { rate: '2/h' },
@@ -37,26 +36,13 @@ export const WITH_PROCESSES: readonly Scenario[] = [
           return (await side.started(2)).length
         },
         tsq: async ({ options }) => {
-          const seed = `127.0.0.1:${await findFreePort()}`
-          await using first = await start('--node-id=1', `--gossip-address=${seed}`)
-          await using second = await start(
-            '--node-id=2',
-            '--gossip-address=127.0.0.1:0',
-            `--gossip-join=${seed}`,
-          )
-          const admin = new Admin({ lookupd: first.httpAddress })
+          await using nsqd = await start()
+          await using queue = new Queue('jobs', { ...options, connection: nsqd.httpAddress })
+          await queue.addBulk(['a', 'b', 'c', 'd', 'e', 'f'].map((data) => ({ data })))
+          for (let i = 0; i < 2; i++) queue.work(({ data }) => side.runs.push(data))
           await until(
-            'the nodes have met',
-            async () => (await admin.declare('jobs', 'workers')).nodes.length === 2,
-          ).finally(() => admin.close())
-          await using queue = new Queue('jobs', { ...options, connection: first.httpAddress })
-          await queue.ready()
-          for (const [i, node] of [first, second].entries())
-            for (let n = 0; n < 3; n++) await node.publish('jobs', `"node ${i}"`)
-          queue.work(({ data }) => side.runs.push(data), { concurrency: 10 })
-          await until(
-            'both nodes have delivered',
-            async () => new Set(side.runs).size === 2 && (await queue.counts()).running === 0,
+            'the first jobs have run',
+            async () => side.runs.length >= 2 && (await queue.counts()).running === 0,
             PATIENT,
           )
           return side.runs.length

@@ -76,12 +76,7 @@ class QueueChannel(Channel):
     async def declare(self, node: Node, waiter: Waiter, declaration: Json, **query: str) -> Json:
         if self._cancel_reminder is not None:
             self._cancel_reminder()
-        was_replicated = self.topic in self.transport.replicated_topics
         declared = await super().declare(node, waiter, declaration, **query)
-        if declared["durability"] == "replicated" and not was_replicated:
-            for other in self.transport.nodes:
-                if other is not node:
-                    self._declared.pop(other, None)  # It has yet to be told.
         self.settings_in_effect = declared["settings"]
         self._longest_run_time = declared["limits"]["max_own_run_time"] / 1000
         return declared
