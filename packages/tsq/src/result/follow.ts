@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { Admin, AdminError, type AdminOptions, isTemporary, searchJob } from '@tsq/admin/api'
+import { Admin, type AdminError, type AdminOptions, isTemporary, searchJob } from '@tsq/admin/api'
 import {
   type FollowOptions,
   type FollowSteps,
