@@ -18,6 +18,8 @@ const MAX_TOPICS = 200
 /** For each topic. Those of the topic itself come first. */
 const MAX_SETTINGS = 50
 const MAX_CHANNELS = 50
+/** Every replicated topic gets this by itself. */
+const ONE_PARTITION = 'partitions=1'
 
 export interface DeletedTopic {
   readonly name: string
@@ -107,7 +109,7 @@ export class FormerSettings {
     this.#save()
   }
 
-  /** A setting counts as restored once it has any value. */
+  /** A setting counts as restored once it has any value, except that one partition does not restore several. */
   settingsChanged({ name, settings }: Named): void {
     const known = this.#topics.get(name)
     if (known === undefined) return
@@ -116,6 +118,8 @@ export class FormerSettings {
         Object.keys(values).map((one) => prefix + one),
       ),
     )
+    if (settings.view().own['partitions'] === 1 && !known.settings.includes(ONE_PARTITION))
+      present.delete('partitions')
     const missing = known.settings.filter((row) => !present.has(row.slice(0, row.indexOf('='))))
     if (missing.length === known.settings.length) return
     if (missing.length === 0) this.#topics.delete(name)
@@ -160,7 +164,7 @@ function rowsToRemember(settings: TopicSettings): string[] {
   const ofTopic = settings.view().settings
   return scopesOf(settings).flatMap(([prefix, values]) =>
     Object.entries(splitDeclared(values)[1]).flatMap(([name, value]) => {
-      if (name === DECLARED) return []
+      if (name === DECLARED || `${name}=${value}` === ONE_PARTITION) return []
       const row = SETTINGS.find((one) => one.name === name)!
       const byDefault = DIFFER_IF_STATED.has(name) ? undefined : row.write(row.default)
       const isInherited = prefix !== '' && (byDefault !== undefined || settings.hasOwn(name))

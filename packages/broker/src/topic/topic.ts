@@ -169,17 +169,6 @@ export class Topic implements PartSet, PartOwner, Publisher {
     return this.settings.isPartitioned ? undefined : this.#host.replicated.awaitHome(this)
   }
 
-  /**
-   * Why a channel must not be created yet; undefined if it may be. A durable channel that is
-   * created before replication is open would be missing from the partitions, and so would skip
-   * their messages.
-   */
-  refusalOfChannel(name: ChannelName): string | undefined {
-    if (this.router !== undefined || !this.settings.isPartitioned) return undefined
-    if (this.channels.has(name) || isEphemeralName(name)) return undefined
-    return this.#host.replicated.areClosed ? this.#host.replicated.refusalOf(this) : undefined
-  }
-
   get isStale(): boolean {
     const { isExiting, level } = this.own
     return (

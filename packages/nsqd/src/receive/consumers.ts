@@ -93,8 +93,7 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
       const isUndeclared =
         mayDeclare && !this.#byKey.has(key) && lacksDefaults(this.host, topicName, channel)
       // A channel with a position is created below, and declared by `declareLate`.
-      if (isUndeclared && request.from === undefined && !topic.refusalOfChannel(channel))
-        return this.#declare(topicName, channel)
+      if (isUndeclared && request.from === undefined) return this.#declare(topicName, channel)
       const hold = topic.holdOfChannel(channel)
       if (hold instanceof Switchover) return hold.ended
       if (hold !== undefined) throw hold
@@ -190,8 +189,6 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
 }
 
 function channelOf(topic: Topic, name: ChannelName, from: Position | undefined): Channel {
-  const refusal = topic.refusalOfChannel(name)
-  if (refusal !== undefined) throw new HttpError(503, 'NOT_DELIVERING', RETRY_SOON, refusal)
   if (from === undefined) return topic.channel(name)
   const start = doAll(resolvePosition(topic, from))
   if (start === undefined) {

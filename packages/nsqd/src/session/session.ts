@@ -514,8 +514,6 @@ export class Session
       this.#retryAfter(creating, 'E_SUB_FAILED', 'SUB')
       return undefined
     }
-    const refusal = topic.refusalOfChannel(channelName)
-    if (refusal !== undefined) throw new ProtocolError('E_SUB_FAILED', `SUB failed ${refusal}`)
     const isNew = !topic.channels.has(channelName)
     const start = isNew && from !== undefined ? this.#find(topic, from) : undefined
     if (start !== undefined) checkRoomFrom(topic, channelName, start)

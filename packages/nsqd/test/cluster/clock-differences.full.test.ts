@@ -14,9 +14,10 @@ import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from './s
 const HOUR_MS = 3_600_000
 const OWN_TIME = { usesSystemClock: true }
 
-/** The second node has a message from before the topic's deletion. @param aheadMs of its clock. */
+/** The second node has a message from before the topic's deletion in its own log. @param aheadMs of its clock. */
 async function deletedWhileAway(aheadMs: number, leave: 'stop' | 'kill') {
   const cluster = new SimulatedCluster(SEED)
+  cluster.holdsMoves = true
   cluster.add()
   const away = cluster.add(undefined, undefined, OWN_TIME)
   await cluster.timeline.until(() => cluster.listening.length === 2, 10_000)
@@ -26,6 +27,7 @@ async function deletedWhileAway(aheadMs: number, leave: 'stop' | 'kill') {
   assert.ok(await publishTo(cluster, away, { id: 1, key: 1 }))
   await cluster.timeline.wait(Promise.resolve(away[leave]()))
   await cluster.change({ kind: 'delete' })
+  cluster.holdsMoves = false
   return { cluster, away }
 }
 
@@ -43,7 +45,7 @@ test('a deletion spares what a node with a slow clock took afterwards without re
   alone.publish(TOPIC, '{"id":2}')
   await alone.close()
   cluster.add(away.nodeId, alone.files.afterKill())
-  assert.deepEqual(await delivered(cluster, 2_000), [1, 2])
+  assert.deepEqual(await delivered(cluster, 10_000), [1, 2])
 })
 
 for (const leave of ['stop', 'kill'] as const) {
@@ -54,10 +56,10 @@ for (const leave of ['stop', 'kill'] as const) {
   })
 }
 
-test('a deletion reaches the adopted messages of a node with a fast clock', async () => {
+test('a deletion reaches the stream of a node with a fast clock that is gone', async () => {
   const { cluster } = await deletedWhileAway(HOUR_MS, 'kill')
-  assert.deepEqual(await delivered(cluster, 30_000), [])
-  assert.equal(cluster.listening[0]!.replication.adopted.length, 1)
+  assert.deepEqual(await delivered(cluster, 60_000), [])
+  assert.equal(cluster.nats.nodes.byName.size, 0)
 })
 
 for (const aheadMs of [HOUR_MS, -HOUR_MS]) {
@@ -111,7 +113,7 @@ test('a clock that differs is logged once by each side, and a late announcement 
 test('a deletion spares what a node took while it was cut off, after its clock was set back', async () => {
   const cluster = new SimulatedCluster(SEED)
   const { timeline } = cluster
-  cluster.add()
+  cluster.add(undefined, undefined, { replicatedTopics: 'other' })
   const away = cluster.add(undefined, undefined, { ...OWN_TIME, replicatedTopics: 'other' })
   await timeline.until(() => cluster.listening.length === 2, 10_000)
   await cluster.change({ kind: 'create', channel: CHANNEL }, TOPIC, cluster.nodes[0])

@@ -11,7 +11,7 @@ import { SimulatedApi } from '../support/simulated-api.ts'
 import { TOPIC } from './simulation/clients.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'
 import type { Flags, SimulatedNode } from './simulation/node.ts'
-import { CHANNEL, type Delivery, idsOf, publishTo, subscribe } from './support.ts'
+import { CHANNEL, type Delivery, idsOf, leaderOf, publishTo, subscribe } from './support.ts'
 
 const OTHERS: Flags = { replicatedTopics: 'other' }
 const SETTINGS = `/topic/settings?topic=${TOPIC}`
@@ -55,14 +55,15 @@ async function withBacklog(count: number, padding = '') {
 }
 
 test('with the default level, a local topic syncs and a replicated one leaves that to NATS', async () => {
-  const { node, put, publish } = await threeNodes({ ...OTHERS, ackAfter: 'fsync' })
+  const { cluster, node, put, publish } = await threeNodes({ ...OTHERS, ackAfter: 'fsync' })
   await publish(3)
   const { level } = node.broker.find(TOPIC)!.own
   assert.deepEqual([level.kept, level.ackAfter], ['synced', 'fsync'])
   await put(SETTINGS, { durability: 'replicated' })
   await put(SETTINGS, { durability: null })
   await publish(3)
-  assert.deepEqual([level.kept, level.ackAfter], ['replicated', 'write'])
+  const home = leaderOf(cluster)!.coordinator.shards.led.get(0)!.find(TOPIC)!
+  assert.deepEqual([level.kept, home.level.ackAfter], ['replicated', 'write'])
 })
 
 test('raising a topic replicates its backlog and its later messages, on every node', async () => {
@@ -78,7 +79,7 @@ test('raising a topic replicates its backlog and its later messages, on every no
   await timeline.pass(20_000)
   assert.deepEqual(sorted(deliveries), range(25))
 
-  // The adopter has delivered the backlog, so the returning node must not.
+  // The next leader has delivered the backlog, so the returning node must not.
   const returned = cluster.restart(node, OTHERS)
   await timeline.until(() => returned.isListening, 30_000)
   const again = subscribe({ listening: [returned] }, finish)
@@ -95,14 +96,14 @@ for (const afterMs of [0, 3, 10, 40, 150]) {
     await timeline.pass(afterMs)
     node.kill()
     await timeline.pass(40_000)
-    const adopted = subscribe(cluster, finish)
+    const confirmed = subscribe(cluster, finish)
     await timeline.pass(20_000)
-    assert.ok(idsOf(adopted).includes(61), 'what was confirmed as replicated needs no disk')
+    assert.ok(idsOf(confirmed).includes(61), 'what was confirmed as replicated needs no disk')
     const returned = cluster.restart(node, OTHERS)
     await timeline.until(() => returned.isListening, 30_000)
     const kept = subscribe({ listening: [returned] }, finish)
     await timeline.pass(5_000)
-    assert.deepEqual([...new Set(sorted([...adopted, ...kept]))], range(61))
+    assert.deepEqual([...new Set(sorted([...confirmed, ...kept]))], range(61))
     assert.deepEqual(cluster.history.violations, [])
   })
 }
@@ -202,20 +203,20 @@ test('the first event raises its topic', async () => {
   assert.equal(levelOn(node), 'replicated')
 })
 
-test('a change that creates a topic with an order or ids partitions it, unless it says otherwise', async () => {
+test('a change that creates a topic gives it one partition, whatever it sets', async () => {
   const { put } = await threeNodes({})
-  const countOf = async (topic: string, values: object) =>
-    (await put(`/topic/settings?topic=${topic}`, values)).settings.partitions
-  assert.equal(await countOf('ordered', { order_by: 'json:/key' }), 1)
-  assert.equal(await countOf('unique', { dedupe_by: 'json:/id' }), 1)
-  assert.equal(await countOf('declined', { order_by: 'json:/key', partitions: 0 }), 0)
-  assert.equal(await countOf('plain', { max_attempts: 3 }), 0)
-  const { settings, warnings } = await put('/topic/settings?topic=plain', { order_by: 'json:/key' })
-  assert.equal(settings.partitions, 0)
-  assert.match(warnings.join(), /order hold on each node only/)
-  const consumer = '/channel/declare?topic=events&channel=c&events=true'
-  assert.equal(
-    (await put(consumer, { settings: { order_by: 'json:/key' } })).settings.partitions,
-    1,
-  )
+  const changes = [
+    ['/topic/settings?topic=ordered', { order_by: 'json:/key' }],
+    ['/topic/settings?topic=declined', { order_by: 'json:/key', partitions: 0 }],
+    ['/topic/settings?topic=plain', { max_attempts: 3 }],
+    ['/topic/settings?topic=plain', { order_by: 'json:/key' }],
+    [
+      '/channel/declare?topic=events&channel=c&events=true',
+      { settings: { order_by: 'json:/key' } },
+    ],
+  ] as const
+  for (const [target, body] of changes) {
+    const { settings, warnings = [] } = await put(target, body)
+    assert.deepEqual([settings.partitions, warnings], [1, []], target)
+  }
 })

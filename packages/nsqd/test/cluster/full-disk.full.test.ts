@@ -8,6 +8,7 @@ import {
   clusterWith,
   type Delivery,
   idsOf,
+  justUpgradedWith,
   leaderOf,
   publishTo,
   subscribe,
@@ -115,18 +116,8 @@ test('a shard moves to a node with room, without a redelivery', async () => {
   assert.ok(await publishTo(cluster, leader, { id: 20, key: 0 }))
 })
 
-test('a node whose topics stay closed leaves the shards to the others', async () => {
-  const { cluster, timeline, leader } = await withFullDisks()
-  const { streamName } = leader.replication
-  // It cannot record the stream that would replace this one.
-  cluster.nats.nodes.byName.delete(streamName!)
-  await timeline.pass(10_000)
-  assert.match(leader.broker.replicator!.closedBecause!, /ENOSPC/)
-  assert.deepEqual(await drain(cluster, 30_000), IDS)
-})
-
 test('a purge that .home does not record is not mistaken for a loss', async () => {
-  const cluster = await clusterWith({ dedupe_by: 'off' })
+  const cluster = await justUpgradedWith({ dedupe_by: 'off' })
   const { timeline, nats } = cluster
   const node = cluster.listening[0]!
   const stream = nats.nodes.byName.get(node.replication.streamName!)!

@@ -5,7 +5,15 @@ import { DeadLetterQueue, doAll } from '@tsq/broker'
 
 import { TOPIC } from './simulation/clients.ts'
 import type { SimulatedCluster } from './simulation/cluster.ts'
-import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from './support.ts'
+import {
+  CHANNEL,
+  clusterWith,
+  idsOf,
+  justUpgradedWith,
+  leaderOf,
+  publishTo,
+  subscribe,
+} from './support.ts'
 import { partitionWithoutMoving } from './simulation/earlier/without-moving.ts'
 
 const IDS = Array.from({ length: 30 }, (_, id) => id)
@@ -31,7 +39,7 @@ for (const [origin, before] of [
   ['outside the partitions', {}],
 ] as const) {
   test(`messages that expired ${origin} return as far as each partition has room`, async () => {
-    const cluster = await clusterWith({ ...before, ttl: '1s', when_expired: 'dead_letter' })
+    const cluster = await justUpgradedWith({ ...before, ttl: '1s', when_expired: 'dead_letter' })
     const { timeline, listening } = cluster
     for (const id of IDS) assert.ok(await publishTo(cluster, listening[0]!, { id, key: id }))
     await timeline.pass(30_000)

@@ -18,6 +18,7 @@ async function oneNode() {
   const cluster = new SimulatedCluster(SEED)
   const node = cluster.add()
   await cluster.timeline.until(() => node.isListening, 10_000)
+  await cluster.change({ kind: 'create' }, 'r')
   const loseQuorum = (ms = Infinity) => (cluster.nats.noQuorumUntilMs = cluster.timeline.now + ms)
   return { cluster, timeline: cluster.timeline, node, loseQuorum }
 }

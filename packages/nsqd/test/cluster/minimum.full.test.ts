@@ -21,7 +21,10 @@ async function addNodeOf(
   cluster: SimulatedCluster,
   release: keyof typeof LATER_FEATURES,
 ): Promise<SimulatedNode> {
-  const node = cluster.add(undefined, undefined, { omitsPeerProtocol: release === '0.8.0' })
+  const node = cluster.add(undefined, undefined, {
+    isReleased: true,
+    omitsPeerProtocol: release === '0.8.0',
+  })
   const publish = node.link.publish.bind(node.link)
   node.link.publish = (subject, body) => {
     const text = Buffer.from(body).toString().replace(LATER_FEATURES[release], '')

@@ -18,38 +18,17 @@ test('without --replicate-to, only partitioned topics refuse publishes', async (
   assert.equal(topic.openPublisher(), topic)
 })
 
-test('a node that has not read the catalog refuses, even if it does not replicate the topic', async () => {
+test('a topic stays closed until its node has read the catalog, even if no pattern selects it', async () => {
   const cluster = await clusterWith({ partitions: 2 })
   const { timeline } = cluster
   await timeline.wait(cluster.listening[0]!.stop())
   const node = cluster.restart(cluster.nodes[0]!, { replicatedTopics: 'other' })
   node.link.cutUntilMs = timeline.now + 5_000
   await timeline.pass(1_000)
-  assert.throws(() => node.broker.find(TOPIC)!.openPublisher(), /has not reached NATS yet/)
+  assert.equal(node.broker.find(TOPIC), undefined)
   await timeline.pass(20_000)
   assert.ok(await publishTo(cluster, node, { id: 1, key: 1 }))
   assert.equal(node.broker.find(TOPIC)!.own.stats().messageCount, 0)
-})
-
-test('a node that has not read the catalog creates no channel, since the partitions would lack it', async () => {
-  const cluster = await clusterWith({ partitions: 2 })
-  const { timeline } = cluster
-  await timeline.wait(cluster.listening[0]!.stop())
-  const node = cluster.restart(cluster.nodes[0]!, { replicatedTopics: 'other' })
-  node.link.cutUntilMs = timeline.now + 5_000
-  async function subscribes(channel: string) {
-    let isOk = false
-    node.connect({ onOk: () => (isOk = true), onClosed() {} }).send(`SUB ${TOPIC} ${channel}\n`)
-    await timeline.pass(1_000)
-    return isOk
-  }
-  await timeline.pass(500)
-  assert.equal(await subscribes('new'), false)
-  assert.match(node.notes.join('\n'), /E_SUB_FAILED .* has not reached NATS yet/)
-  assert.equal(await subscribes(CHANNEL), true)
-  assert.equal(await subscribes('tail#ephemeral'), true)
-  await timeline.pass(20_000)
-  assert.equal(await subscribes('new'), true)
 })
 
 test('what was changed without --replicate-to does not reach the partitions', async () => {

@@ -39,7 +39,7 @@ test('a new topic shares the existing streams, unless they are too few', async (
 })
 
 test('a topic with messages stays as it is', async () => {
-  const cluster = await SimulatedCluster.start(SEED)
+  const cluster = await SimulatedCluster.justUpgraded(SEED)
   const node = cluster.listening[0]!
   assert.ok(await publishTo(cluster, node, { id: 1, key: 1 }))
   cluster.nats.shards.lacksThirdServer = true
@@ -49,7 +49,7 @@ test('a topic with messages stays as it is', async () => {
 })
 
 test("a topic's messages move into the shards that exist", async () => {
-  const cluster = await SimulatedCluster.start(SEED)
+  const cluster = await SimulatedCluster.justUpgraded(SEED)
   await setCount(cluster, 3, 'other')
   for (const id of [0, 1])
     assert.ok(await publishTo(cluster, cluster.listening[id]!, { id, key: id }))

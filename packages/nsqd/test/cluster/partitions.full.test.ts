@@ -290,9 +290,9 @@ test('a tombstone spares a topic that took publishes while replication was off',
   assert.deepEqual(await consume(cluster), [7])
 })
 
-test('an adopter does not bring back a channel that was deleted while its node was down', async () => {
-  const cluster = await SimulatedCluster.start(SEED, 2)
-  const [adopter, dead] = cluster.listening
+test('a restored stream does not bring back a channel that was deleted while its node was down', async () => {
+  const cluster = await SimulatedCluster.justUpgraded(SEED, 2)
+  const [survivor, dead] = cluster.listening
   for (const name of [channel, 'old' as ChannelName]) {
     await cluster.change({ kind: 'create', channel: name })
   }
@@ -301,8 +301,9 @@ test('an adopter does not bring back a channel that was deleted while its node w
   dead!.kill()
   await cluster.timeline.pass(1_000)
   await cluster.change({ kind: 'delete', channel: 'old' as ChannelName })
-  assert.deepEqual(await consume(cluster, 30_000), [1])
-  assert.deepEqual([...adopter!.broker.find(TOPIC)!.channels.keys()], [channel])
+  cluster.holdsMoves = false
+  assert.deepEqual(await consume(cluster, 40_000), [1])
+  assert.deepEqual([...survivor!.broker.find(TOPIC)!.channels.keys()], [channel])
 })
 
 /** How many messages a consumer gets without finishing any. */

@@ -51,7 +51,8 @@ test('a node with an outdated count reports that another request has changed it'
   const outdated = catalog.get(TOPIC)
   await resize(cluster, 3)
   await timeline.pass(1_000)
-  mock.method(catalog, 'get', () => outdated, { times: 1 })
+  // The first look is for the check that a queue keeps one partition.
+  mock.method(catalog, 'get', () => outdated, { times: 2 })
   const expected = { name: 'ResizeFailed', message: /another request has just set 3 partitions/ }
   await timeline.wait(
     assert.rejects(beginResize(cluster, { partitions: 2 }, listening[1]), expected),

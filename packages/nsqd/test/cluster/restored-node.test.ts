@@ -9,8 +9,15 @@ import { SimulatedCluster } from './simulation/cluster.ts'
 import type { SimulatedNode } from './simulation/node.ts'
 import { CHANNEL, publishTo } from './support.ts'
 
-const depthOf = ({ broker }: SimulatedNode) =>
-  broker.find(TOPIC)?.channels.get(CHANNEL)?.stats().depth
+/** Of all nodes together. Undefined if none has the channel. */
+function depthIn({ listening }: SimulatedCluster): number | undefined {
+  const channels = listening.flatMap(
+    ({ broker }) => broker.find(TOPIC)?.channels.get(CHANNEL) ?? [],
+  )
+  return channels.length === 0
+    ? undefined
+    : channels.reduce((sum, one) => sum + one.stats().depth, 0)
+}
 
 for (const [change, count] of [
   [{ kind: 'delete' }, 3],
@@ -19,7 +26,7 @@ for (const [change, count] of [
   [{ kind: 'empty', channel: CHANNEL }, 3],
 ] as const) {
   test(`a restored node keeps a channel with ${count} messages after an earlier ${JSON.stringify(change)}, but not after a later one`, async () => {
-    const cluster = await SimulatedCluster.start(SEED, 2)
+    const cluster = await SimulatedCluster.justUpgraded(SEED, 2)
     const { timeline } = cluster
     const [original, other] = cluster.listening as [SimulatedNode, SimulatedNode]
     await cluster.change({ kind: 'create', channel: CHANNEL }, TOPIC, original)
@@ -31,13 +38,14 @@ for (const [change, count] of [
     await cluster.change(change, TOPIC, original)
     await timeline.wait(original.stop())
 
+    cluster.holdsMoves = false
     const restored = cluster.add(7, backup)
     await timeline.pass(5_000)
-    assert.equal(depthOf(restored), count)
+    assert.equal(depthIn(cluster), count)
     await timeline.wait(restored.stop())
     await cluster.change(change, TOPIC, other)
-    const restarted = cluster.restart(restored)
+    cluster.restart(restored)
     await timeline.pass(5_000)
-    assert.equal(depthOf(restarted), change.kind === 'empty' ? 0 : undefined)
+    assert.equal(depthIn(cluster), change.kind === 'empty' ? 0 : undefined)
   })
 }

@@ -19,8 +19,18 @@ export async function clusterWith(
 ): Promise<SimulatedCluster> {
   const cluster = new SimulatedCluster(SEED)
   if (hasLocalTopic) cluster.useLocalTopic()
-  for (let i = 0; i < 3; i++) cluster.add(undefined, undefined, flags)
-  await cluster.timeline.until(() => cluster.listening.length === 3, 10_000)
+  return withTopic(await cluster.withNodes(3, flags), values)
+}
+
+/** The same topic in the logs of three nodes that have streams, and move nothing by themselves yet. */
+export async function justUpgradedWith(values: object, flags?: Flags): Promise<SimulatedCluster> {
+  const cluster = new SimulatedCluster(SEED)
+  cluster.holdsMoves = true
+  cluster.useLocalTopic()
+  return withTopic(await cluster.withNodes(3, flags), values)
+}
+
+async function withTopic(cluster: SimulatedCluster, values: object): Promise<SimulatedCluster> {
   const settings = { order_by: 'json:/key', dedupe_by: 'json:/id', dedupe_count: 1_000 }
   await cluster.change({ kind: 'set', values: { ...settings, ...values } })
   await cluster.change({ kind: 'create', channel: CHANNEL })

@@ -13,11 +13,10 @@ import { CHANNEL, clusterWith, publishTo } from './support.ts'
 const recreated = ({ listening }: SimulatedCluster) =>
   findingsOf(listening).filter(({ code }) => code === 'TOPIC_RECREATED')
 
-test('the catalog refuses what a node with its own protected=no would allow', async () => {
+test('a topic that got its partition by itself can be protected', async () => {
   const cluster = await clusterWith({ protected: 'yes' })
   const node = cluster.listening[0]!
-  const ask = (target: string, options = {}) => cluster.timeline.wait(send(node, target, options))
-  assert.equal(await ask('/topic/settings', { settings: { protected: false } }), 'OK')
+  const ask = (target: string) => cluster.timeline.wait(send(node, target))
   for (const target of [
     '/topic/delete?cluster=true',
     `/channel/delete?cluster=true&channel=${CHANNEL}`,
@@ -97,7 +96,7 @@ test('a partitioned topic that a producer brings back is reported, until a resto
   assert.deepEqual(recreated(cluster), [])
   assert.ok(await publishTo(cluster, cluster.listening[1]!, { id: 1, key: 0 }))
   assert.match(recreated(cluster)[0]!.next, /tsq topic set invoices .*partitions=2/)
-  await restore(cluster, file)
+  await restore(cluster, file, { replaces: true })
   await timeline.pass(2_000)
   assert.deepEqual(recreated(cluster), [])
 
@@ -106,4 +105,10 @@ test('a partitioned topic that a producer brings back is reported, until a resto
   await timeline.pass(2_000)
   assert.ok(cluster.listening.every(({ broker }) => broker.find(TOPIC)))
   assert.deepEqual(recreated(cluster), [])
+})
+
+test('a topic that had nothing but its one partition is not reported when it comes back', async () => {
+  const cluster = await clusterWith({ order_by: null, dedupe_by: null, dedupe_count: null })
+  await cluster.change({ kind: 'delete' })
+  assert.ok(cluster.listening.every(({ broker }) => broker.formerSettings.of(TOPIC) === undefined))
 })

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto'
 
-import { isKeptTopic, type Topic, TopicFull } from '@tsq/broker'
+import { isKeptTopic, TopicFull } from '@tsq/broker'
 import { type Change, ChangeRefused, hasApplied, ResizeFailed, TopicProtected } from '@tsq/cluster'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName, parseTopicName, type TopicName } from '@tsq/protocol'
@@ -41,8 +41,6 @@ export function changeTopic(
     warn: (text: string) => void warnings.set(request, [...catalogWarnings(request), text]),
   }
   const existing = topic && broker.find(topic)
-  if (existing !== undefined && !needsNoCatalog(change))
-    checkCatalog(nsqd, existing, change.channel)
   if (topic === undefined) return changeLogs(nsqd, [], locally)
   const logs = [topic]
   const isForAll = wantsCluster ?? isFromNsqadmin(request)
@@ -115,30 +113,6 @@ function changeAndShare(
 /** What the request's change through the catalog could not keep. */
 export function catalogWarnings(request: HttpRequest): string[] {
   return warnings.get(request) ?? []
-}
-
-/**
- * Refuses to change a partitioned topic or its durable channel while this node cannot write to the catalog yet. A local
- * change would miss the partitions, and the catalog's entry would overwrite it.
- *
- * @throws {HttpError} 503
- */
-export function checkCatalog(
-  { replication }: AdminHost,
-  topic: Topic,
-  channel?: ChannelName,
-): void {
-  if (replication === undefined || replication.coordinator !== undefined) return
-  if (!topic.settings.isPartitioned || isEphemeralName(channel ?? '')) return
-  const reason = `topic ${topic.name} is partitioned, and this nsqd has not reached NATS yet`
-  throw new HttpError(503, 'NOT_REPLICATED', {}, `nothing was changed on this node: ${reason}`)
-}
-
-/** A new channel is checked by `Topic.refusalOfChannel`. Unsetting `partitions` lets a node accept publishes without NATS. */
-function needsNoCatalog(change: Change): boolean {
-  if (change.kind !== 'set') return change.kind === 'create'
-  const { channel, values } = change
-  return channel === undefined && Object.hasOwn(values, 'partitions') && !values['partitions']
 }
 
 /** Whether another node has already applied this request, in which case its topic or channel may no longer exist. */

@@ -13,7 +13,7 @@ import { ScheduleError } from '../../schedules/error.ts'
 import type { AdminHost } from '../params.ts'
 import { readersOf } from '../spec/parameter.ts'
 import { inCluster } from '../spec/parameters.ts'
-import { changeIdOf, checkCatalog } from './cluster-changes.ts'
+import { changeIdOf } from './cluster-changes.ts'
 import { changeLogs } from './confirmation.ts'
 import { checkUnprotected, protectedError } from './protection.ts'
 import { checkSaved } from './save-timeout.ts'
@@ -118,7 +118,6 @@ export class QueueDeletion {
   async run(deleteQueue: () => Promise<void>): Promise<void> {
     const nsqd = this.#nsqd
     const topic = this.#topic
-    checkCatalog(nsqd, topic, this.#channel)
     // `deleteQueue` refuses that, and nothing may be gone by then.
     if (this.#isShared && params.cluster(this.#request) === false) return deleteQueue()
     const entry = this.#isShared && nsqd.replication!.coordinator!.catalog.get(topic.name)

@@ -15,7 +15,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, formatDuration } from '@tsq/protocol'
 
 import { saveErrorOf } from '../../jobs/confirming.ts'
-import { changeTopic, checkCatalog } from './cluster-changes.ts'
+import { changeTopic } from './cluster-changes.ts'
 import { changeLogs, respondAfter } from './confirmation.ts'
 import { checkDiscards } from './discard-check.ts'
 import { createChannels, type InitialSettings, initialSettingsIn } from './initial-settings.ts'
@@ -44,8 +44,6 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
           await nsqd.lookupds?.pendingSettings?.(topicOf(nsqd, topicName))
         const topic = topicOf(nsqd, topicName)
         const initial = initialSettingsIn(nsqd, request, topic)
-        const refusal = topic.refusalOfChannel(channelName)
-        if (refusal !== undefined) throw new HttpError(503, 'NOT_REPLICATED', {}, refusal)
         const from = creating.from(request)?.(nsqd.broker.clock.wallMs())
         // Behaves like nsqd 1.3.0, which has no `from`.
         if (from === undefined || topic.channels.has(channelName)) {
@@ -140,7 +138,6 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     if (isDryRun) return view
     if (param === 'to' && maySkip(position, keepsUnread))
       checkUnprotected(nsqd, topic, channelOf(topic, name), 'seek')
-    checkCatalog(nsqd, topic, name)
     const seek = topic.router && seekOf(topic, name, position, keepsUnread)
     if (topic.router !== undefined && seek === undefined)
       throw new HttpError(404, 'MESSAGE_NOT_FOUND')

@@ -10,17 +10,9 @@ export type Range = readonly [min: number, max: number]
 export const ROUND_TRIP_MS = 50
 
 export const ELECTION_MS = 8_000
-export const HEARTBEAT_MS = 3_000
 export const MANDATE_MS = 4_000
-const ADOPT_AFTER_MS = 15_000
-const ADOPT_STOPPED_AFTER_MS = 300_000
 const QUORUM_TIMEOUT_MS = 15_000
-const POLL_MS = 3_000
 const SHARD_POLL_MS = 1_000
-/** The random wait before a claim, and the further wait for each stream that the node has adopted. */
-export const CLAIM_WAIT_MS = 500
-/** What listing streams takes during an election. */
-const SLOW_POLL_MS = 4_000
 /** How often a writer retries a record, and checks for the quorum timeout. */
 export const RETRY_MS = 1_000
 
@@ -34,31 +26,8 @@ export const shifted = ([min, max]: Range, minMs: number, maxMs = minMs): Range 
   max + maxMs,
 ]
 
-/** From a node's last record until others report it as silent. */
-export const SILENT = range(2 * POLL_MS, 3 * POLL_MS, 3)
-/** From a node's last record until another node delivers its backlog. */
-export const TAKEOVER = range(ADOPT_AFTER_MS, ADOPT_AFTER_MS + POLL_MS + CLAIM_WAIT_MS, 6)
-/** The same if the stream's NATS leader fails too. The count starts after the election and the slow poll that it overlaps. */
-export const TAKEOVER_WITH_ELECTION = shifted(
-  TAKEOVER,
-  ELECTION_MS,
-  ELECTION_MS + SLOW_POLL_MS + RETRY_MS - POLL_MS,
-)
-/** From a graceful shutdown until another node delivers the backlog. The wait starts when the node is reported as silent. */
-export const TAKEOVER_OF_STOPPED = range(
-  ADOPT_STOPPED_AFTER_MS + 2 * POLL_MS,
-  ADOPT_STOPPED_AFTER_MS + 4 * POLL_MS + CLAIM_WAIT_MS,
-  6,
-)
 /** From the start of a NATS election until publishes are acknowledged. */
 export const AFTER_ELECTION = range(ELECTION_MS, ELECTION_MS + RETRY_MS, 3)
-/** From sending a publish without a quorum until it fails. */
-export const REFUSAL = range(QUORUM_TIMEOUT_MS, QUORUM_TIMEOUT_MS + RETRY_MS, 1)
-/** From the claim of a running node's stream until that node acknowledges publishes in a new one. */
-export const NEW_STREAM = range(0, RETRY_MS, 10)
-/** From the deletion or purge of a stream, or from the return of a node whose stream is gone, until it has a new one. */
-export const RESYNC = range(0, 2 * POLL_MS, 20)
-
 /** How often a node asks for the stream of a shard without a leader. */
 const PROBE_MS = 250
 /** From the death of a leader's process until a new one acknowledges publishes. Its last sign of life is up to a poll earlier. */

@@ -93,7 +93,7 @@ test("machine: a leader that vanishes with its NATS server and its disks is repl
   const { cluster, victim } = fault
   victim.link.cutUntilMs = victim.network.cutUntilMs = Infinity
   victim.clock.pauseFor(Infinity)
-  cluster.nats.elect([...shardsOf(victim).map(String), victim.replication.streamName!], ELECTION_MS)
+  cluster.nats.elect(shardsOf(victim).map(String), ELECTION_MS)
   await assertFailover(fault, FAILOVER_WITH_ELECTION)
   victim.kill()
   await cluster.startAgain(victim, 'empty')

@@ -22,8 +22,6 @@ export interface Publish {
   readonly node: SimulatedNode
   readonly sentMs: number
   readonly atMs: number
-  /** The node's replica stream when it responded. */
-  readonly streamName: string | undefined
 }
 
 export interface Delivery {
@@ -45,16 +43,16 @@ export class Load {
   /** Whether operators, and no fault, are changing the cluster. */
   isPlanned = false
   readonly #cluster: SimulatedCluster
-  readonly #isPartitioned: boolean
+  readonly #hasKeys: boolean
   readonly #producing = new Set<SimulatedNode>()
   readonly #consumers = { [LIVE]: new Map(), [HELD]: new Map<SimulatedNode, Connection>() }
-  /** Failed publishes, which any producer sends again. Only a partitioned topic can store them once. */
+  /** Failed publishes, which any producer sends again. Only a topic with ids can store them once. */
   readonly #retries: { id: number; key: number }[] = []
   #isHolding = false
 
-  constructor(cluster: SimulatedCluster, isPartitioned: boolean) {
+  constructor(cluster: SimulatedCluster, hasKeys: boolean) {
     this.#cluster = cluster
-    this.#isPartitioned = isPartitioned
+    this.#hasKeys = hasKeys
     this.#connectAll()
   }
 
@@ -85,10 +83,9 @@ export class Load {
     const end = (results: Publish[]): void => {
       if (!this.#producing.delete(node)) return
       cancel()
-      const { streamName } = node.replication
-      results.push({ id, key, node, sentMs, atMs: timeline.now, streamName })
+      results.push({ id, key, node, sentMs, atMs: timeline.now })
       if (results === this.acknowledged) checker.acknowledge(id)
-      else if (this.#isPartitioned) this.#retries.push({ id, key })
+      else if (this.#hasKeys) this.#retries.push({ id, key })
       connection.destroy()
     }
     const cancel = timeline.after(CLIENT_TIMEOUT_MS, () => end(this.failed))
@@ -97,7 +94,7 @@ export class Load {
       onClosed: () => end(this.failed),
     })
     this.#producing.add(node)
-    checker.send(id, this.#isPartitioned ? { key: String(key) } : {})
+    checker.send(id, this.#hasKeys ? { key: String(key) } : {})
     connection.send(`PUB ${TOPIC}\n`, JSON.stringify({ id, key }))
   }
 
@@ -106,7 +103,7 @@ export class Load {
     const connection = node.connect({
       onMessage: (messageId, body) => {
         const { id, key } = JSON.parse(body) as Delivery
-        if (this.#isPartitioned) this.#cluster.checkDelivery(node, messageId)
+        this.#cluster.checkDelivery(node, messageId)
         this.checker.deliver(channel, id, { messageId, isPlanned: this.isPlanned })
         this.deliveries.push({ id, key, node, channel, atMs: timeline.now })
         timeline.after(this.handlerMs, () => {

@@ -22,14 +22,6 @@ export interface Received {
   readonly atMs: number
 }
 
-/** The node whose first adoption is in this state. */
-export function adopterIn(
-  nodes: readonly SimulatedNode[],
-  state: string,
-): SimulatedNode | undefined {
-  return nodes.find(({ replication }) => replication.adopted[0]?.state === state)
-}
-
 /** Three nodes with the default flags, and a topic under load. */
 export class LoadedCluster extends SimulatedCluster {
   load!: Load
@@ -48,7 +40,7 @@ export class LoadedCluster extends SimulatedCluster {
       await cluster.change({ kind: 'create', channel: channel as ChannelName })
     }
     await cluster.timeline.pass(1_000 + phaseMs)
-    cluster.load = new Load(cluster, 'partitions' in settings)
+    cluster.load = new Load(cluster, 'dedupe_by' in settings)
     return cluster
   }
 
@@ -68,32 +60,6 @@ export class LoadedCluster extends SimulatedCluster {
     this.load.hold(true)
     await this.timeline.pass(2_000)
     this.load.hold(false)
-  }
-
-  /** The time until the node acknowledges a publish in a new stream. */
-  async untilNewStream(node: SimulatedNode, former: string | undefined): Promise<number> {
-    const startMs = this.now
-    const { atMs } = await this.until('a new stream', () =>
-      this.load.acknowledged.find(
-        (one) => one.node === node && one.atMs >= startMs && one.streamName !== former,
-      ),
-    )
-    return atMs - startMs
-  }
-
-  /** When an adopter of the stream first delivers one of its messages, from now on. */
-  async takeoverOf(streamName: string): Promise<number> {
-    const { acknowledged, deliveries } = this.load
-    const ids = new Set(
-      acknowledged.filter((one) => one.streamName === streamName).map(({ id }) => id),
-    )
-    const isAdopter = ({ replication }: SimulatedNode): boolean =>
-      replication.adopted.some((one) => one.streamName === streamName)
-    const from = deliveries.length
-    const { atMs } = await this.until('a takeover', () =>
-      deliveries.slice(from).find(({ id, node }) => ids.has(id) && isAdopter(node)),
-    )
-    return atMs
   }
 
   /** Starts a node again after it has ended, with its disk or an empty one. */

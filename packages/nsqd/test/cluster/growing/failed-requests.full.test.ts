@@ -47,7 +47,7 @@ async function grow({ listening, timeline }: SimulatedCluster): Promise<string> 
 
 test('a topic grows whichever request to NATS fails', async () => {
   for (let n = 1; ; n++) {
-    const cluster = await SimulatedCluster.start(SEED, 2)
+    const cluster = await SimulatedCluster.justUpgraded(SEED, 2)
     assert.ok(await publishTo(cluster, cluster.listening[1]!, { id: 1, key: 1 }))
     const hasFailed = failRequest(cluster, n)
     assert.equal(await grow(cluster).catch(String), 'done', `request ${n}`)

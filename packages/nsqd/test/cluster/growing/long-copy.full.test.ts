@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
 import { partitionWithoutMoving } from '../simulation/earlier/without-moving.ts'
-import { joinedWorld, type World } from './world.ts'
+import { unmovedWorld, type World } from './world.ts'
 
 /** Sets `partitions`, and runs `meanwhile` before the first machine can finish its copy. Returns the status. */
 async function duringCopy(
@@ -27,7 +27,7 @@ async function stateOf(world: World): Promise<string> {
 }
 
 test('what a small log takes meanwhile is copied before the pause', async (t) => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.add(world.c, 3)
   const topic = world.process(3).broker.find('q')!
   const scanFrom = topic.log.scanFrom.bind(topic.log)
@@ -44,9 +44,9 @@ test('what a small log takes meanwhile is copied before the pause', async (t) =>
 })
 
 test('one failed request does not end the copy', async (t) => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await duringCopy(t, world, { partitions: 2 }, async () => {
-    const { mock } = t.mock.method(world.process(3).replication, 'holdingsOf')
+    const { mock } = t.mock.getter(world.process(3).replication, 'streamName')
     mock.mockImplementationOnce(() => assert.fail('no report this time'))
     await world.cluster.timeline.pass(2_000)
     assert.ok(mock.callCount() > 1)
@@ -55,7 +55,7 @@ test('one failed request does not end the copy', async (t) => {
 })
 
 test('a setting that is changed meanwhile stays, although the copy starts again', async (t) => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await duringCopy(t, world, { partitions: 2, retain_for: '1h' }, async () => {
     await world.set({ retain_for: '5h' })
     await world.add(world.c, 3)
@@ -66,7 +66,7 @@ test('a setting that is changed meanwhile stays, although the copy starts again'
 })
 
 test("a partition that another request puts into the copy's shard is unharmed", async (t) => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.add(world.c, 3)
   const status = await duringCopy(t, world, { partitions: 12 }, async () => {
     await partitionWithoutMoving(world.cluster, 12, 'q')

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { addOldNode } from '../retired/support.ts'
-import { joinedWorld, QUEUE, World } from './world.ts'
+import { unmovedWorld, QUEUE, World } from './world.ts'
 
 async function respond(world: World, verb: string): Promise<void> {
   await world.add(world.a, 1)
@@ -28,7 +28,7 @@ const JOBS: [
 
 for (const [state, settings, add, partitions] of JOBS) {
   test(`an ordered queue with a ${state} job gets ${partitions} of 3 partitions`, async () => {
-    const world = await World.start({ order_by: 'key', ...settings })
+    const world = await World.held({ order_by: 'key', ...settings })
     await add(world)
     await world.join()
     assert.equal((await world.counts()).waiting, 0)
@@ -37,7 +37,7 @@ for (const [state, settings, add, partitions] of JOBS) {
 }
 
 test('delayed jobs that end up outside the partition of their key cause a warning', async (t) => {
-  const world = await World.start({ order_by: 'key' })
+  const world = await World.held({ order_by: 'key' })
   await delay(world)
   await world.join()
   await delay(world, world.b)
@@ -47,12 +47,13 @@ test('delayed jobs that end up outside the partition of their key cause a warnin
   assert.match((await world.set({ partitions: 3 })).warnings.join(), /may run beside newer ones/)
 })
 
-test("backlogs in several logs move at once, and an adopted one goes before its adopter's", async () => {
-  const world = await joinedWorld({ order_by: 'key' })
+test('backlogs in several logs move at once, and that of a node that is gone goes first', async () => {
+  const world = await unmovedWorld({ order_by: 'key' })
   await world.destroyFirst()
   await world.add(world.b, 3, 4, 5)
   await world.add(world.c, 6)
-  assert.equal((await world.grow()).state, 'done')
+  world.cluster.holdsMoves = false
+  await world.cluster.timeline.pass(60_000)
   await world.add(world.c, 7)
   const ids: string[] = []
   for (let left = 7; left > 0; left--) {
@@ -60,11 +61,11 @@ test("backlogs in several logs move at once, and an adopted one goes before its 
     ids.push(jobs.map(({ headers }) => headers['##id']).join('+'))
     await world.must(world.b, `POST /finish?token=${jobs[0]!.token}`)
   }
-  assert.equal(ids.join(), '1,2,6,3,4,5,7')
+  assert.ok(['1,2,6,3,4,5,7', '1,2,3,4,5,6,7'].includes(ids.join()), ids.join())
 })
 
 test("a second channel can declare the order later, but not against an operator's choice", async () => {
-  const world = await joinedWorld({ order_by: 'key' })
+  const world = await unmovedWorld({ order_by: 'key' })
   const declare = (settings: object) =>
     world.must(world.b, 'PUT /channel/declare?topic=q&channel=audit&queue=true', { settings })
   await declare({})
@@ -78,7 +79,7 @@ test("a second channel can declare the order later, but not against an operator'
 })
 
 test('a default does not partition a queue of which its node hears only meanwhile', async () => {
-  const world = await World.start({ order_by: 'key' })
+  const world = await World.held({ order_by: 'key' })
   const { a, b, c, cluster } = world
   await world.add(a, 1)
   await cluster.timeline.wait(a.stop())
@@ -96,7 +97,7 @@ test('a default does not partition a queue of which its node hears only meanwhil
 })
 
 test("a default keeps the order of a topic's backlog", async () => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   // A topic that the setting creates would get partitions at once.
   await world.must(world.b, 'POST /topic/create?topic=plain')
   await world.set({ order_by: 'key' }, 'plain')

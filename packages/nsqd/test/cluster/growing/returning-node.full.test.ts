@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { joinedWorld, QUEUE, type World } from './world.ts'
+import { unmovedWorld, QUEUE, type World } from './world.ts'
 
 /** Without `cluster=true`, these requests change only the first machine. */
 async function stoppedWithOwnValues(): Promise<World> {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.must(world.a, 'PUT /topic/settings?topic=q', { retain_for: '1h' })
   await world.must(world.a, `PUT /topic/settings?${QUEUE}`, { max_attempts: 9 })
   await world.must(world.a, 'POST /topic/pause?topic=q')
@@ -55,7 +55,7 @@ for (const when of ['before', 'after']) {
 }
 
 test('a setting that partitioning has fixed is given up with a warning', async () => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.must(world.a, 'PUT /topic/settings?topic=q', { order_by: 'key' })
   await world.stop(world.a)
   await world.set({ partitions: 2 })

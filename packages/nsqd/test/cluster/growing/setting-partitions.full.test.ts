@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { partitionWithoutMoving } from '../simulation/earlier/without-moving.ts'
-import { joinedWorld, QUEUE, type Reply } from './world.ts'
+import { unmovedWorld, QUEUE, type Reply } from './world.ts'
 
 const [FOUND, NOT_FOUND, CANNOT_TELL] = [200, 404, 503]
 
@@ -14,7 +14,7 @@ function assertPartitioned({ settings, warnings }: Reply, count: number, warning
 }
 
 test('while a node is down, searches cannot tell until its log has moved', async () => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.stop(world.a)
   const warning = /is down.*on 10\.0\.0\.1:2 remain outside.*tsq cluster grow q/
   assertPartitioned(await world.set({ partitions: 2 }), 2, warning)
@@ -28,7 +28,7 @@ test('while a node is down, searches cannot tell until its log has moved', async
 
 for (const end of ['stop', 'kill'] as const) {
   test(`the messages move although a node's former process is still announced after a ${end}`, async () => {
-    const world = await joinedWorld()
+    const world = await unmovedWorld()
     const { timeline } = world.cluster
     await timeline.wait(Promise.resolve(world.a[end]()))
     await timeline.wait(world.a.start())
@@ -42,14 +42,14 @@ for (const end of ['stop', 'kill'] as const) {
 }
 
 test('a node that has only just stopped keeps the messages from moving', async () => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.cluster.timeline.wait(world.a.stop())
   assertPartitioned(await world.set({ partitions: 2 }), 2, /no messages were moved: 10\.0\.0\.1:2/)
   assert.equal(await world.find(1), CANNOT_TELL)
 })
 
 test('a stopped node does not affect a queue that it has never had', async () => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.stop(world.a)
   const declared = await world.must(
     world.b,
@@ -63,7 +63,7 @@ test('a stopped node does not affect a queue that it has never had', async () =>
 })
 
 test('a log that was left outside the partitions is known after a full restart, until it is empty', async () => {
-  const world = await joinedWorld({ dedupe_for: '1s' })
+  const world = await unmovedWorld({ dedupe_for: '1s' })
   const { a, b, c, cluster } = world
   await partitionWithoutMoving(cluster, 2, 'q')
   await cluster.timeline.pass(3_000)
@@ -80,7 +80,7 @@ test('a log that was left outside the partitions is known after a full restart, 
 
 for (const logs of [1, 2]) {
   test(`an ordered backlog in ${logs} logs gets the count, and keeps its ids`, async () => {
-    const world = await joinedWorld({ order_by: 'key' })
+    const world = await unmovedWorld({ order_by: 'key' })
     await world.add(logs === 1 ? world.a : world.b, 3)
     assertPartitioned(await world.set({ partitions: 3 }), 3, /not in order with new ones/)
     assertPartitioned(await world.set({ partitions: 3 }), 3, /^$/)
@@ -90,7 +90,7 @@ for (const logs of [1, 2]) {
 }
 
 test('a pause on one node holds for all partitions', async () => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.add(world.b, 3)
   await world.must(world.a, `POST /channel/pause?${QUEUE}`)
   assertPartitioned(await world.set({ partitions: 2 }), 2, /the nodes disagree: channel c/)
@@ -98,21 +98,21 @@ test('a pause on one node holds for all partitions', async () => {
 })
 
 test('without room for a copy, the messages stay and are delivered', async () => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   world.cluster.nats.space = { freeBytes: 10, isLow: false }
   assertPartitioned(await world.set({ partitions: 2 }), 2, /NATS has 0 MiB free.*remain outside/)
   assert.notEqual((await world.receive(world.b)).length, 0)
 })
 
 test('a large log without an order or ids does not delay the request', async (t) => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.must(world.a, 'POST /pub?topic=plain')
   t.mock.getter(world.first.broker.find('plain')!.log, 'diskBytes', () => 2 ** 30)
   assertPartitioned(await world.set({ partitions: 2 }, 'plain'), 2, /too long.*remain outside/)
 })
 
 test('a topic that becomes a queue gets its default count although the copy fails', async (t) => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.must(world.a, 'POST /pub?topic=plain')
   t.mock.method(world.first.broker.find('plain')!.log, 'scanFrom', () => {
     throw Object.assign(new Error('EIO'), { code: 'EIO', errno: -5, syscall: 'read' })

@@ -7,11 +7,11 @@ import type { TopicName } from '@tsq/protocol'
 
 import { hasReached } from '../simulation/growing/steps.ts'
 import { addOldNode } from '../retired/support.ts'
-import { joinedWorld, KEY_HEADER, QUEUE, World } from './world.ts'
+import { unmovedWorld, KEY_HEADER, QUEUE, World } from './world.ts'
 
 for (const when of ['before', 'after']) {
   test(`a pause and an operator's value outlast a declaration on a new node ${when} the first joins`, async () => {
-    const world = await World.start({ max_attempts: 3, max_run_time: '1h' })
+    const world = await World.held({ max_attempts: 3, max_run_time: '1h' })
     const { a, b } = world
     await world.must(a, `PUT /topic/settings?${QUEUE}`, { max_attempts: 9 })
     await world.must(a, `POST /channel/pause?${QUEUE}`)
@@ -32,7 +32,7 @@ for (const when of ['before', 'after']) {
 }
 
 test("an operator's removal outlasts a declaration on a new node before the first joins", async () => {
-  const world = await World.start({ max_attempts: 3 })
+  const world = await World.held({ max_attempts: 3 })
   await world.must(world.a, `PUT /topic/settings?${QUEUE}`, { max_attempts: null })
   await world.join(() => world.declare(world.b, { max_attempts: 3 }))
   const { settings } = await world.must(world.b, `GET /topic/settings?${QUEUE}`)
@@ -40,7 +40,7 @@ test("an operator's removal outlasts a declaration on a new node before the firs
 })
 
 test("a repeat that a new node recognizes only at its write does not undo a schedule's deletion", async () => {
-  const world = await World.start()
+  const world = await World.held()
   const { a, b, c, cluster } = world
   const line = `PUT /channel/declare?${QUEUE}&queue=true`
   const declaration = { schedules: { nightly: { cron: '0 3 * * *', body: 'x' } } }
@@ -63,7 +63,7 @@ test("a repeat that a new node recognizes only at its write does not undo a sche
 })
 
 test('the id of a finished job counts under a new node id, and after growing', async () => {
-  const world = await World.start()
+  const world = await World.held()
   await world.add(world.a, 1)
   await world.must(world.a, `POST /finish?token=${(await world.receive(world.a))[0]!.token}`)
   await world.join()
@@ -74,7 +74,7 @@ test('the id of a finished job counts under a new node id, and after growing', a
 })
 
 test('a lease from the single node is finished there after its partition has moved on', async () => {
-  const world = await World.start()
+  const world = await World.held()
   const { a, cluster } = world
   await world.add(a, 1)
   const [job] = await world.receive(a)
@@ -100,7 +100,7 @@ for (const [scope, partitions] of [
   ['cluster', 3],
 ] as const) {
   test(`a used quota stays used with a rate per ${scope} and ${partitions} partitions`, async () => {
-    const world = await World.start(scope === 'cluster' ? { rate: '2/h' } : {})
+    const world = await World.held(scope === 'cluster' ? { rate: '2/h' } : {})
     if (scope === 'node') await declareRatePerNode(world)
     await world.add(world.a, 1, 2, 3, 4)
     assert.equal((await world.receive(world.a)).length, 2)
@@ -112,7 +112,7 @@ for (const [scope, partitions] of [
 }
 
 test('an ordered backlog keeps the queue at one partition, and beside an old node a second one is refused', async (t) => {
-  const world = await World.start({ order_by: 'key' })
+  const world = await World.held({ order_by: 'key' })
   await world.add(world.a, 1)
   await world.join()
   await world.add(world.b, 2)
@@ -126,7 +126,7 @@ test('an ordered backlog keeps the queue at one partition, and beside an old nod
 })
 
 test('nodes with messages must agree, and a declaration then starts without partitions', async () => {
-  const world = await World.start()
+  const world = await World.held()
   const { a, b, c } = world
   await world.add(a, 1)
   await world.join()
@@ -146,7 +146,7 @@ test('nodes with messages must agree, and a declaration then starts without part
 })
 
 test('growing is refused without room in NATS, and while a node is down', async () => {
-  const world = await World.start()
+  const world = await World.held()
   await world.add(world.a, 1)
   await world.join()
   world.cluster.nats.space = { freeBytes: 10, isLow: false }
@@ -162,25 +162,8 @@ test('growing is refused without room in NATS, and while a node is down', async 
   assert.equal(partitions, 1)
 })
 
-test('growing waits until the backlog of a dead node has been adopted and read', async (t) => {
-  const world = await World.start()
-  const { cluster } = world
-  await world.add(world.a, 1, 2)
-  await world.join()
-  const stream = world.first.replication.streamName
-  await world.destroyFirst()
-  const { replication } = cluster.listening.find((one) => one.replication.adopted.length > 0)!
-  const adopted = replication.adopted.map((one) => ({ ...one, state: 'reading' as const }))
-  assert.equal(adopted[0]!.streamName, stream)
-  const reading = t.mock.getter(replication, 'adopted', () => adopted)
-  assert.match((await world.grow()).detail, /has not opened the backlog of 10\.0\.0\.1/)
-  reading.mock.restore()
-  assert.equal((await world.grow()).state, 'done')
-  assert.equal((await world.counts()).waiting, 2)
-})
-
 test('a source that cannot be read stays, and goes on taking jobs', async (t) => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   const scan = t.mock.method(world.first.broker.find('q')!.log, 'scanFrom', () => {
     throw Object.assign(new Error('EIO: i/o error, read'), {
       code: 'EIO',
@@ -197,7 +180,7 @@ test('a source that cannot be read stays, and goes on taking jobs', async (t) =>
 })
 
 test('a copy survives the purges that come due while it waits', async () => {
-  const world = await World.start({ order_by: 'key' })
+  const world = await World.held({ order_by: 'key' })
   await world.add(world.a, ...Array.from({ length: 60 }, (_, i) => i))
   await world.join()
   await world.receive(world.a)
@@ -212,7 +195,7 @@ test('a copy survives the purges that come due while it waits', async () => {
 })
 
 test('calls that arrive while the source is frozen wait, and act on the copy', async () => {
-  const world = await World.start()
+  const world = await World.held()
   const { a, b, c, cluster } = world
   await world.add(a, 1, 2)
   await world.join()
@@ -231,33 +214,8 @@ test('calls that arrive while the source is frozen wait, and act on the copy', a
   assert.equal((await world.counts()).waiting, 1)
 })
 
-test('a large backlog is not adopted while it is opened, but soon after its node dies', async (t) => {
-  const world = await World.start()
-  const { a, cluster } = world
-  const adoptions = () =>
-    cluster.listening.reduce((sum, { replication }) => sum + replication.adopted.length, 0)
-  await world.add(a, 1)
-  await world.join()
-  await cluster.timeline.wait(a.stop())
-  const starting = a.start()
-  await cluster.timeline.pass(1)
-  const { broker, clock, files } = cluster.nodes.at(-1)!
-  const [closed] = broker.replicated.closedTopics()
-  files.replace(`${closed!.folder.path}/padding`, Buffer.alloc(80 * 1024 ** 2), false)
-  const open = broker.replicated.open.bind(broker.replicated)
-  t.mock.method(broker.replicated, 'open', (renews: boolean) => {
-    open(renews)
-    clock.pauseFor(35_000)
-  })
-  await cluster.timeline.wait(starting)
-  await cluster.timeline.pass(40_000)
-  assert.equal(adoptions(), 0)
-  await world.destroyFirst()
-  assert.equal(adoptions(), 1)
-})
-
 test('backlogs on two nodes do not prevent an order that they have never had', async () => {
-  const world = await World.start()
+  const world = await World.held()
   await world.add(world.a, 1)
   await world.join()
   await world.add(world.b, 2)
@@ -267,14 +225,14 @@ test('backlogs on two nodes do not prevent an order that they have never had', a
 })
 
 test('a dry run names a source that can take no shard', async (t) => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   t.mock.getter(world.first.coordinator.shards, 'isLeaving', () => true)
   const { problems } = await world.must(world.b, 'POST /topic/grow?topic=q&dry_run=true')
   assert.match(problems.join(), /10\.0\.0\.1:2: it cannot take a shard/)
 })
 
 test('a node that answers with an error is named, and no copy begins', async (t) => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   t.mock.getter(world.process(3).broker.replicated, 'areClosed', () => true)
   const reserve = t.mock.method(world.first.coordinator.shards, 'reserve')
   assert.match((await world.grow()).detail, /10\.0\.0\.3:2 did not answer/)
@@ -283,7 +241,7 @@ test('a node that answers with an error is named, and no copy begins', async (t)
 })
 
 test('after a stop, the emptied log still disowns the ids that have moved', async () => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   await world.add(world.a, 3)
   const { streamName } = world.first.replication
   const moved = [...world.first.broker.find('q')!.own.idPrefixes]
@@ -302,7 +260,7 @@ test('after a stop, the emptied log still disowns the ids that have moved', asyn
 })
 
 test('the rate of an empty queue does not multiply with its partitions', async () => {
-  const world = await World.start()
+  const world = await World.held()
   await declareRatePerNode(world)
   await world.join()
   await world.grow(3)
@@ -316,7 +274,7 @@ test('the rate of an empty queue does not multiply with its partitions', async (
 })
 
 test('a plain topic on which the nodes disagree is not shared', async () => {
-  const world = await joinedWorld()
+  const world = await unmovedWorld()
   for (const machine of [world.a, world.b]) await world.must(machine, 'POST /pub?topic=plain')
   await world.must(world.a, 'POST /topic/pause?topic=plain')
   const { detail } = await world.send(world.c, 'POST /topic/grow?topic=plain&partitions=0')
@@ -325,7 +283,7 @@ test('a plain topic on which the nodes disagree is not shared', async () => {
 })
 
 test('beside an old node, a dry run says that the waiting runs of a schedule are outside the order', async (t) => {
-  const world = await joinedWorld({ order_by: 'key' })
+  const world = await unmovedWorld({ order_by: 'key' })
   addOldNode(t, world.cluster)
   const warnings = async (): Promise<string> =>
     (await world.must(world.b, 'POST /topic/grow?topic=q&dry_run=true')).warnings.join()
@@ -337,7 +295,7 @@ test('beside an old node, a dry run says that the waiting runs of a schedule are
 })
 
 test('an older instance that reconnects after the join does not undo a newer declaration', async () => {
-  const world = await World.start()
+  const world = await World.held()
   const { incarnation } = await world.declare(world.a, { max_attempts: 2 })
   await world.declare(world.a, { max_attempts: 1 })
   await world.join()

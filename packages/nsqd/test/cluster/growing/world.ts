@@ -49,6 +49,13 @@ export class World {
     return world
   }
 
+  /** As {@link start}, but the machines will have streams of 0.9.0, and logs will move only on request. */
+  static async held(settings: object = {}): Promise<World> {
+    const world = await World.start(settings)
+    world.cluster.holdsMoves = true
+    return world
+  }
+
   #machine(nodeId: number): SimulatedMachine {
     const options = { nodeId, host: `10.0.0.${nodeId}`, isReplicated: nodeId > 1, lookupds: [] }
     return new SimulatedMachine(this.cluster, options)
@@ -143,9 +150,17 @@ export class World {
   }
 }
 
-/** A cluster whose first machine has the jobs 1 and 2 in its own log. */
+/** A cluster whose first machine has brought the jobs 1 and 2 along. */
 export async function joinedWorld(settings: object = {}): Promise<World> {
   const world = await World.start(settings)
+  await world.add(world.a, 1, 2)
+  await world.join()
+  return world
+}
+
+/** A cluster right after an upgrade, whose first machine still has the jobs 1 and 2 in its own log. */
+export async function unmovedWorld(settings: object = {}): Promise<World> {
+  const world = await World.held(settings)
   await world.add(world.a, 1, 2)
   await world.join()
   return world

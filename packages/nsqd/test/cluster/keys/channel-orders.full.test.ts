@@ -92,7 +92,7 @@ test("setting the topic's order reaches the same channels after a restore", asyn
   await world.must(world.b, 'POST /topic/delete?topic=q&cluster=true')
   const { file } = await backUp(world.cluster)
   await world.must(world.b, 'POST /topic/delete?topic=e&cluster=true')
-  assert.deepEqual((await restore(world.cluster, file)).problems, [])
+  assert.deepEqual((await restore(world.cluster, file, { topics: ['e'] })).problems, [])
   await world.cluster.timeline.pass(10_000)
   assert.deepEqual(await ordersIn(world), ['off', 'off', 'off'])
   await world.set({ order_by: 'key' }, 'e')

@@ -9,11 +9,11 @@ import { TOPIC } from '../simulation/clients.ts'
 import type { SimulatedCluster } from '../simulation/cluster.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
 import { serverOf } from '../simulation/receive/servers.ts'
-import { CHANNEL, clusterWith, publishTo } from '../support.ts'
+import { CHANNEL } from '../support.ts'
 import { workerOn } from './support.ts'
 
 const FLAGS = { msgTimeoutMs: 10_000 }
-/** Long enough for an adoption, and for a restored lease to expire. */
+/** Long enough for a failover, and for a restored lease to expire. */
 const FAILOVER_MS = 50_000
 
 /** Jobs 1 and 2 wait in a log of `owner`, and the worker talks to `entry`. */
@@ -29,25 +29,7 @@ async function partition(where: 'leader' | 'relay'): Promise<Setup> {
   return { cluster: staged.cluster, owner: staged.leader, entry: staged[where] }
 }
 
-async function replicated(): Promise<Setup> {
-  const cluster = await clusterWith({}, FLAGS)
-  const owner = cluster.listening[0]!
-  for (const id of [1, 2]) assert.ok(await publishTo(cluster, owner, { id, key: id }))
-  return { cluster, owner, entry: owner }
-}
-
-async function adopted(): Promise<Setup> {
-  const { cluster, owner: first } = await replicated()
-  first.kill()
-  const adopter = () => cluster.listening.find(({ broker }) => broker.mounts.size > 0)
-  assert.ok(await cluster.timeline.until(() => adopter() !== undefined, 30_000))
-  await cluster.timeline.pass(1_000)
-  return { cluster, owner: adopter()!, entry: adopter()! }
-}
-
 const LOGS: Record<string, () => Promise<Setup>> = {
-  'a replicated log': replicated,
-  'an adopted log': adopted,
   'a partition on its leader': () => partition('leader'),
   'a partition that another node leads': () => partition('relay'),
 }
@@ -119,7 +101,7 @@ for (const [log, setUp] of Object.entries(LOGS)) {
 }
 
 test('without a quorum, a worker learns that its finish is unsaved and still gets jobs', async () => {
-  const setup = await replicated()
+  const setup = await partition('leader')
   const headers = { 'x-tsq-worker': 'w' }
   const finish = tokensIn(await post(setup, '/receive', RECEIVE, headers))
   setup.owner.link.cutUntilMs = setup.cluster.timeline.now + 4_000

@@ -8,7 +8,7 @@ import { totalInFlight } from '@tsq/broker'
 import { consumerOn, stage } from '../remote/support.ts'
 import { TOPIC } from '../simulation/clients.ts'
 import { GRACE_MS, Worker } from '../simulation/leases/worker.ts'
-import { CHANNEL, clusterWith, leaderOf, publishTo } from '../support.ts'
+import { CHANNEL, justUpgradedWith, leaderOf, publishTo } from '../support.ts'
 import { FLAGS, moveTo, TIMEOUT_MS, workerOn } from './support.ts'
 
 /** Job 1 is running, and job 2 of its key waits. */
@@ -178,18 +178,18 @@ test('a holder on a relay is told when its lease is void, and gets its RDY back'
   assert.deepEqual([runs[0]!.isLost, seen()], [true, ['1/1', '3/1']])
 })
 
-test('an adopted log keeps its leases, and any node reaches it', async () => {
-  const cluster = await clusterWith({}, FLAGS)
+test('the stream of a node that is gone keeps its leases when it moves, and any node reaches them', async () => {
+  const cluster = await justUpgradedWith({}, FLAGS)
   const { timeline } = cluster
   const [first] = cluster.listening
   for (const id of [1, 2]) assert.ok(await publishTo(cluster, first!, { id, key: 0 }))
   const { at, runs, seen } = workerOn(cluster, first!)
   await timeline.pass(4_000)
   first!.kill()
-  const adopter = () => cluster.listening.find(({ broker }) => broker.mounts.size > 0)
-  assert.ok(await timeline.until(() => adopter() !== undefined, 30_000))
-  at.node = cluster.listening.find((node) => node !== adopter())!
-  const second = consumerOn(adopter()!)
+  cluster.holdsMoves = false
+  assert.ok(await timeline.until(() => leaderOf(cluster) !== undefined, 40_000))
+  at.node = cluster.listening.find((node) => node !== leaderOf(cluster))!
+  const second = consumerOn(leaderOf(cluster)!)
   await timeline.pass(TIMEOUT_MS + 5_000)
   assert.deepEqual([seen(), second.seen()], [['1/1'], []])
   runs[0]!.respond('FIN')

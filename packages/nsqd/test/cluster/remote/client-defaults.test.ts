@@ -40,14 +40,3 @@ for (const [userAgent, codes] of [
     )
   })
 }
-
-test('with adoption switched off, a consumer on another node keeps its message', async () => {
-  const { relay, publish, pass } = await stage({}, {})
-  await publish([0])
-  const consumer = consumerOn(relay)
-  await pass(3_000)
-  consumer.respond('FIN')
-  await publish([1])
-  await pass(1_000)
-  assert.deepEqual(consumer.seen(), ['1/1', '2/1'])
-})

@@ -6,12 +6,12 @@ import { type ChannelName } from '@tsq/protocol'
 import { TOPIC } from '../simulation/clients.ts'
 import { partitionWithoutMoving } from '../simulation/earlier/without-moving.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
-import { CHANNEL, clusterWith, leaderOf, publishTo } from '../support.ts'
+import { CHANNEL, justUpgradedWith, leaderOf, publishTo } from '../support.ts'
 import { consumerOn } from './support.ts'
 
 /** A topic that was partitioned without a conversion after each node has taken `count` messages of one key: 10…, 20… and 30…. */
 async function stage(count: number, values: object = {}) {
-  const cluster = await clusterWith(values)
+  const cluster = await justUpgradedWith(values)
   const { nodes, timeline } = cluster
   const idsAt = (node: SimulatedNode) =>
     Array.from({ length: count }, (_, i) => node.nodeId * 10 + i)
@@ -35,8 +35,6 @@ async function stage(count: number, values: object = {}) {
 
 const channelAt = (node: SimulatedNode, name: string = CHANNEL) =>
   node.broker.find(TOPIC)!.channels.get(name as ChannelName)
-const hasAdopted = ({ replication }: SimulatedNode) =>
-  replication.adopted.some(({ state }) => state === 'served')
 const idsIn = ({ received }: ReturnType<typeof consumerOn>): number[] =>
   received.map(({ body }) => JSON.parse(body).id)
 
@@ -58,22 +56,6 @@ test('one node delivers the earlier messages of all, without pauses, and then st
   }
   assert.ok(channelAt(holder)!.sources.isSingle)
   assert.equal(channelAt(holder)!.own.remoteConsumers, undefined)
-})
-
-test("adopted messages are fetched before the adopter's own of the same key", async () => {
-  const { cluster, leader, holder, relay, idsAt, pass } = await stage(3)
-  holder.kill()
-  assert.ok(await cluster.timeline.until(() => [leader, relay].some(hasAdopted), 120_000))
-  const [adopter, other] = hasAdopted(leader) ? [leader, relay] : [relay, leader]
-  await pass(1_500)
-  const consumer = consumerOn(other, { ready: 10, finishes: true })
-  await pass(900)
-  assert.deepEqual(
-    idsIn(consumer).filter((id) => !idsAt(other).includes(id)),
-    [...idsAt(holder), ...idsAt(adopter)],
-  )
-  await pass(3_000)
-  assert.ok(!hasAdopted(adopter))
 })
 
 test('a node that stops waits for the handlers of its earlier messages on another node', async () => {

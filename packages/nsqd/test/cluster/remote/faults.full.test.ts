@@ -14,8 +14,8 @@ test('a key stays in flight while its relay is cut off, until the response arriv
   const remote = consumerOn(relay)
   await pass(200)
   const local = consumerOn(leader)
-  isolate(relay, 20_000)
-  await pass(19_000)
+  isolate(relay, 12_000)
+  await pass(11_000)
   assert.deepEqual(local.seen(), [])
   remote.respond('FIN')
   await pass(6_000)
@@ -33,8 +33,15 @@ test('the keys of a relay are released once it counts as failed, long before the
   assert.deepEqual(local.seen(), [])
   await pass(4_000)
   assert.deepEqual(local.seen(), ['1/2'])
+  await publish([0])
   await pass(20_000)
-  assert.ok(remote.connection.isClosed)
+  remote.respond('FIN')
+  await pass(1_000)
+  assert.deepEqual(
+    [remote.seen(), local.seen()],
+    [['1/1'], ['1/2']],
+    'a late response frees no key',
+  )
 })
 
 test('a leader releases no key for a silence that it may have caused itself', async () => {

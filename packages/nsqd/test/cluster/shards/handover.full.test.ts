@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { silentLogger } from '@tsq/daemon'
 
 import { Drain } from '../../../src/drain.ts'
-import { clusterWith, idsOf, leaderOf, publishTo, subscribe } from '../support.ts'
+import { clusterWith, idsOf, justUpgradedWith, leaderOf, publishTo, subscribe } from '../support.ts'
 
 const FLAGS = { msgTimeoutMs: 60_000 }
 
@@ -103,21 +103,20 @@ test('a shutdown redelivers after the grace period, also during a drain, and log
   assert.match(leader.notes.join('\n'), /--shutdown-grace has passed/)
 })
 
-for (const whose of ['its own', 'an adopted']) {
-  test(`a shutdown waits for the handlers of ${whose} replica stream`, async () => {
-    const cluster = await clusterWith({ order_by: 'off' }, { ...FLAGS })
-    const { timeline } = cluster
-    const [first] = cluster.listening
-    assert.ok(await publishTo(cluster, first!, { id: 1, key: 0 }))
-    if (whose === 'an adopted') first!.kill()
-    const deliveries = subscribe(cluster)
-    await timeline.until(() => deliveries.length > 0, 30_000)
-    const { node, respond } = deliveries[0]!
-    void node.stop()
-    await timeline.pass(15_000)
-    respond('FIN')
-    await timeline.pass(60_000)
-    assert.ok(node.clock.isDead)
-    assert.deepEqual(idsOf(deliveries), [1])
-  })
-}
+test('a shutdown waits for the handlers of a log that has not moved yet', async () => {
+  const cluster = await justUpgradedWith({ order_by: 'off' }, FLAGS)
+  const { timeline } = cluster
+  assert.ok(await publishTo(cluster, cluster.listening[0]!, { id: 1, key: 0 }))
+  const deliveries = subscribe(cluster)
+  await timeline.until(() => deliveries.length > 0, 30_000)
+  const { node, respond } = deliveries[0]!
+  void node.stop()
+  await timeline.pass(15_000)
+  respond('FIN')
+  await timeline.pass(10_000)
+  assert.ok(node.clock.isDead)
+  cluster.holdsMoves = false
+  subscribe({ listening: [cluster.restart(node)] }, (one) => deliveries.push(one))
+  await timeline.pass(20_000)
+  assert.deepEqual(idsOf(deliveries), [1])
+})

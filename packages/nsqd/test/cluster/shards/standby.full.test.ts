@@ -286,22 +286,24 @@ test('a disk that fills at once loses the copy, and no publish', async () => {
   assert.match(notesOf(standby), /no longer the standby of shard 0 - too little disk space/)
 })
 
-test('a standby gives way to an adoption that needs its space', async () => {
+test('a standby gives way when the stream of a node that is gone needs its space', async () => {
   const { cluster, timeline, leader, standby, third } = await withStandby()
-  third.connect({ onClosed: () => undefined }).send('PUB unpartitioned\n', padding)
-  await timeline.pass(1_000)
   third.kill()
+  const released = cluster.add(undefined, undefined, { isReleased: true, replicateStandby: false })
+  await timeline.until(() => released.isListening, 10_000)
+  released.connect({ onClosed: () => undefined }).send('PUB unmoved\n', padding)
+  await timeline.pass(1_000)
+  released.kill()
   cluster.diskOf(leader.nodeId).fill(60_000)
-  // Ample for a standby, and for an adoption only once the copy has gone.
+  // Ample for a standby, and for a restore only once the copy has gone.
   const volume = cluster.diskOf(standby.nodeId)
   standby.disk.space = () => ({ freeBytes: 2 ** 30, totalBytes: 2 ** 30 })
   Object.defineProperty(volume, 'freeBytes', {
     get: () => (standbySegments(standby).length > 0 ? 60_000 : Infinity),
     set() {},
   })
-  await timeline.pass(25_000)
+  assert.ok(await timeline.until(() => standby.replication.adopted.length === 1, 40_000))
   assert.match(notesOf(standby), /no longer the standby of shard 0 - too little disk space/)
-  assert.equal(standby.replication.adopted.length, 1)
 })
 
 test('a standby notices a missing file within a minute', async () => {

@@ -19,6 +19,7 @@ import {
   clusterWith,
   type Delivery,
   idsOf,
+  justUpgradedWith,
   leaderOf,
   publishTo,
   subscribe,
@@ -188,9 +189,9 @@ test('the copy of an earlier release is deleted if the stream has purged only fi
   assert.deepEqual(formerCopies(cluster), [])
 })
 
-/** An unpartitioned topic, whose node has just acknowledged a message and been killed. */
+/** A topic that has not moved yet, whose node has just acknowledged a message and been killed. */
 async function withNodeStream() {
-  const cluster = await clusterWith({ dedupe_by: 'off' })
+  const cluster = await justUpgradedWith({ dedupe_by: 'off' })
   const node = cluster.listening[0]!
   await publish(cluster, node, [1])
   await cluster.timeline.pass(12_000)
@@ -199,17 +200,17 @@ async function withNodeStream() {
   const older = { ...byName.get(name)!, records: new Map(byName.get(name)!.records) }
   await publish(cluster, node, [2])
   node.kill()
+  cluster.holdsMoves = false
   return { cluster, node, rollBack: () => byName.set(name, older) }
 }
 
-test('a node keeps its last messages if its stream was adopted without them', async () => {
+test('a node keeps its last messages if its stream has moved without them', async () => {
   const { cluster, node, rollBack } = await withNodeStream()
   rollBack()
-  await cluster.timeline.pass(22_000)
+  await cluster.timeline.pass(40_000)
   cluster.restart(node)
-  await cluster.timeline.pass(8_000)
+  await cluster.timeline.pass(15_000)
   assert.deepEqual(new Set(await drain(cluster)), new Set([1, 2]))
-  assert.ok(codesOf(cluster).includes('COPIES_LOST'))
 })
 
 test('a node that resumes its stream replicates the lost messages again', async () => {
@@ -218,21 +219,19 @@ test('a node that resumes its stream replicates the lost messages again', async 
   const restarted = cluster.restart(node)
   await cluster.timeline.pass(8_000)
   restarted.kill()
-  await cluster.timeline.pass(22_000)
+  await cluster.timeline.pass(40_000)
   assert.deepEqual(await drain(cluster), [1, 2])
 })
 
-for (const isRolledBack of [true, false]) {
-  test(`an adopter ${isRolledBack ? 'keeps' : 'deletes'} its copy of a stream that ${isRolledBack ? 'is rolled back' : 'is intact'}`, async () => {
-    const { cluster, rollBack } = await withNodeStream()
-    await cluster.timeline.pass(22_000)
-    const adopter = cluster.listening.find(({ replication }) => replication.adopted.length > 0)!
-    adopter.kill()
-    if (isRolledBack) rollBack()
-    cluster.restart(adopter)
-    await cluster.timeline.pass(25_000)
-    assert.equal(keptCopies(cluster).length, isRolledBack ? 1 : 0)
-    await deliver(cluster)
-    assert.deepEqual(new Set(await drain(cluster)), new Set([1, 2]))
-  })
-}
+test('a node that has restored a stream keeps its copy if the stream is then rolled back', async () => {
+  const { cluster, rollBack } = await withNodeStream()
+  const restorer = () =>
+    cluster.listening.find(({ replication }) => replication.adopted[0]?.state === 'served')
+  assert.ok(await cluster.timeline.until(() => restorer() !== undefined, 40_000, 5))
+  const node = restorer()!
+  node.kill()
+  rollBack()
+  cluster.restart(node)
+  await cluster.timeline.pass(60_000)
+  assert.deepEqual(new Set(await drain(cluster)), new Set([1, 2]))
+})

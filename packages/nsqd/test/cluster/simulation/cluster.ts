@@ -32,6 +32,11 @@ export class SimulatedCluster implements ClientContext {
   localClients: LocalTopicClients[] | undefined
   /** The chance that a new process has `--replicate-standby`, unless its flags say. */
   standbyChance = 0
+  /**
+   * Whether the cluster stays as it is right after an upgrade from 0.9.0: new nodes have streams of their
+   * own, and logs move only on request. Once this is false again, the nodes move what is left.
+   */
+  holdsMoves = false
   /** Until when a channel has no working consumer, so that its backlog cannot drain. */
   idleUntilMs = 0
   /** What actions leave to be done once the cluster has recovered. */
@@ -59,9 +64,23 @@ export class SimulatedCluster implements ClientContext {
     const cluster = new SimulatedCluster(seed)
     cluster.standbyChance = standbyChance
     if (hasLocalTopic) cluster.useLocalTopic()
-    for (let i = 0; i < count; i++) cluster.add()
-    await cluster.timeline.until(() => cluster.listening.length === count, 10_000)
-    return cluster
+    return cluster.withNodes(count)
+  }
+
+  /** A cluster with {@link holdsMoves}. */
+  static justUpgraded(seed: number, count = 3, standbyChance = 0): Promise<SimulatedCluster> {
+    const cluster = new SimulatedCluster(seed)
+    cluster.standbyChance = standbyChance
+    cluster.holdsMoves = true
+    cluster.useLocalTopic()
+    return cluster.withNodes(count)
+  }
+
+  /** Starts the first nodes, and resolves once they listen. */
+  async withNodes(count: number, flags?: Flags): Promise<this> {
+    for (let i = 0; i < count; i++) this.add(undefined, undefined, flags)
+    await this.timeline.until(() => this.listening.length === count, 10_000)
+    return this
   }
 
   get listening(): SimulatedNode[] {
@@ -71,7 +90,8 @@ export class SimulatedCluster implements ClientContext {
   add(nodeId = ++this.#lastNodeId, files?: MemoryFiles, flags?: Flags): SimulatedNode {
     const onDefect = (text: string) => this.history.violations.push(text)
     const replicateStandby = this.standbyChance > 0 && this.random.chance(this.standbyChance)
-    const all = { replicateStandby, ...flags }
+    const held = this.holdsMoves && { holdsMoves: () => this.holdsMoves }
+    const all = { replicateStandby, ...held, ...flags }
     const aheadMs = this.clocksAheadMs.get(nodeId)
     const node = new SimulatedNode(
       this.nats,

@@ -8,6 +8,7 @@
 // It also holds for `ids`, which uses ids under changing keys, with faults for odd seeds.
 // And for `growing`, in which the nodes' logs become partitions, with a fault at each step in turn.
 // And for `openings`, in which new leaders serve the topic while they open others.
+// And for `upgrade`, a rolling upgrade from 0.9.0 under load.
 // TSQ_TRACE=1 prints the nodes' logs.
 
 import { longRunSeed, parseNumber } from '@tsq/testing'
@@ -23,6 +24,7 @@ import { runRates } from './rates/scenario.ts'
 import { runReceives } from './receive/scenario.ts'
 import { runRollback } from './rollback/scenario.ts'
 import { type Outcome, runScenario } from './scenario.ts'
+import { runUpgrade } from './upgrade/scenario.ts'
 
 const [first = longRunSeed(), count = 1] = process.argv.slice(2, 4).map(parseNumber)
 const actions = process.argv.length > 4 ? process.argv.slice(4) : undefined
@@ -31,12 +33,20 @@ const LEASES = ['leases', 'leasesAndFaults']
 const RECEIVES = ['receives', 'receivesAndFaults']
 const isAlone =
   isRollback ||
-  [...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids', 'growing', 'openings'].includes(
-    actions?.join() ?? '',
-  )
+  [
+    ...LEASES,
+    ...RECEIVES,
+    'rates',
+    'clocks',
+    'outages',
+    'ids',
+    'growing',
+    'openings',
+    'upgrade',
+  ].includes(actions?.join() ?? '')
 if (!isAlone && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
   console.error(
-    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids', 'growing', 'openings'].join(' ')}`,
+    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids', 'growing', 'openings', 'upgrade'].join(' ')}`,
   )
   process.exit(2)
 }
@@ -54,6 +64,7 @@ async function run(seed: number): Promise<Outcome> {
     }
   if (kind === 'openings') return runScenario(seed, undefined, true)
   if (kind === 'growing') return { ...uncounted, violations: await runGrowing(seed) }
+  if (kind === 'upgrade') return { ...uncounted, violations: await runUpgrade(seed) }
   if (kind === 'ids') return { ...uncounted, violations: await runIds(seed, seed % 2 === 1) }
   if (kind === 'rates') return { ...(await runRates(seed)), judged: { refusals: 0, stalls: 0 } }
   if (kind !== undefined && LEASES.includes(kind))

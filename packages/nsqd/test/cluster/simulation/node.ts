@@ -36,7 +36,7 @@ import { Connection, type ConnectionEvents } from './connection.ts'
 export const MSG_TIMEOUT_MS = 5_000
 /** No node replicates this topic. */
 export const LOCAL_TOPIC = 'local'
-const ADOPTION_RESERVE_BYTES = 64 * 1024
+const RESTORE_RESERVE_BYTES = 64 * 1024
 const OPTIONS = {
   ...withDefaults(nsqdOptions, { ackAfter: 'write' }, nsqdRules),
   dataPath: '/data',
@@ -68,8 +68,18 @@ export type Flags = Partial<NsqdOptions> & {
    * such a node, it adopts no other node's stream.
    */
   readonly isReleased?: boolean
+  /** Gives it the stream that 0.9.0 has left, and keeps it from ending any stream while this is true. */
+  readonly holdsMoves?: () => boolean
   /** How far its clock may be off, either way; 200 by default. */
   readonly maxSkewMs?: number
+}
+
+/** A node moves no log that has a stream until it knows the releases of the other nodes. */
+function hold(homes: object, isHeld: () => boolean): void {
+  Object.defineProperty(homes, 'hasOlderPeers', {
+    get: () =>
+      isHeld() ? undefined : Reflect.get(Object.getPrototypeOf(homes), 'hasOlderPeers', homes),
+  })
 }
 
 /** An nsqd without ports, from its start to its death. */
@@ -155,7 +165,7 @@ export class SimulatedNode {
     files.clock = clock
     const disk = new VolumeFiles(files, volume)
     this.disk = disk
-    if (flags.isReleased === true) giveNodeStream(nats.nodes, files, nodeId)
+    if (flags.isReleased === true || flags.holdsMoves?.()) giveNodeStream(nats.nodes, files, nodeId)
     this.replication = new Replication(options, {
       ...(flags.isReleased === true && { features: RELEASED_FEATURES }),
       node: { nodeId, dataPath: options.dataPath, identity: () => identity },
@@ -164,7 +174,7 @@ export class SimulatedNode {
       network: options.directForwarding ? this.network : undefined,
       ...(machines && { askNode: (address: string) => machines.askNode(clock, address) }),
       limits: LIMITS,
-      freeBytes: () => volume.freeBytes - ADOPTION_RESERVE_BYTES,
+      freeBytes: () => volume.freeBytes - RESTORE_RESERVE_BYTES,
       connect: async (signal) => machines?.connect(clock, logger, signal) ?? this.link.cluster,
     })
     // `--replicated-topics` cannot say "all but one", and tests name their topics freely.
@@ -203,6 +213,8 @@ export class SimulatedNode {
       topicForEvents: (topic) => broker.topicForEvents(topic),
       leaseRoute: (topic, channel, sender) => broker.leaseRoute?.(topic, channel, sender),
     })
+    const { holdsMoves } = flags
+    if (holdsMoves !== undefined) this.replication.whenOpen(({ homes }) => hold(homes, holdsMoves))
     this.replication.start(broker).then(
       () => (this.isListening = !this.isStopping),
       (error: Error) => this.isStopping || onDefect(`${name} does not start: ${error.message}`),

@@ -10,7 +10,7 @@ import { SITUATIONS } from './situations.ts'
 const CASES = SILENCES_MS.flatMap((silenceMs) =>
   SITUATIONS.map((situation) => ({ situation, silenceMs })),
 )
-/** For each request. The requests take the cases in turn, and with 63 each meets them all. */
+/** For each request. The requests take the cases in turn, and with 100 each meets them all. */
 const COUNT = Math.min(Number(process.env['TSQ_SCENARIOS'] ?? 2), CASES.length)
 
 for (const [index, request] of REQUESTS.entries()) {

@@ -11,19 +11,16 @@ import { SITUATIONS } from './situations.ts'
 import { QUEUE, World } from './world.ts'
 
 const CLOSING = 'a closing term waits for a publish'
-const ADOPTED = 'the adopted log is served'
 
 for (const [route, state, silenceMs, isConfirmed] of [
   ['POST /message/cancel', 'the shard is served', 3_000, true],
   ['POST /message/cancel', 'the shard is served', 20_000, false],
   ['POST /message/cancel', CLOSING, 20_000, false],
-  ['POST /message/cancel', ADOPTED, 20_000, true],
   ['POST /message/promote', CLOSING, 3_000, true],
-  ['POST /message/replace', ADOPTED, 3_000, true],
-  ['POST /message/replace', 'the adopter stops', 3_000, false],
+  ['POST /message/replace', 'the shard is served', 3_000, true],
+  ['POST /message/replace', 'the stream of a node that is gone is restored', 3_000, false],
   ['POST /finish', 'the shard is served', 0, true],
   ['POST /reject', "the node's own log is served", 0, true],
-  ['POST /reject', ADOPTED, 0, true],
   ['POST /dead/drop to one node', CLOSING, 20_000, false],
   ['POST /channel/empty to one node', "the node's own log is served", 3_000, true],
 ] as const) {

@@ -1,5 +1,5 @@
-// The states in which a request can meet a log: those of a node's own stream, of a shard's term, of an
-// adoption and of growing.
+// The states in which a request can meet a log: those of a node's own stream, of a shard's term, and
+// of the move from one to the other.
 
 import assert from 'node:assert/strict'
 
@@ -49,21 +49,12 @@ async function cutOff(node: SimulatedNode, { cluster: { timeline } }: World): Pr
   await timeline.pass(30_000)
 }
 
-function adopter(world: World, state: 'reading' | 'served'): Promise<SimulatedNode> {
+async function restorer(world: World, state: 'reading' | 'served'): Promise<SimulatedNode> {
   world.holder.kill()
+  world.cluster.holdsMoves = false
   return nodeWhere(world, ({ replication }) =>
     replication.adopted.some((one) => one.state === state),
   )
-}
-
-function onAdopter(begin: (node: SimulatedNode, world: World) => unknown): Situation['enter'] {
-  return async (world, silence) => {
-    const node = await adopter(world, 'served')
-    await world.cluster.timeline.pass(2_000)
-    silence()
-    await begin(node, world)
-    return node
-  }
 }
 
 async function growTo(world: World, step: ConversionStep): Promise<SimulatedNode> {
@@ -134,19 +125,22 @@ export const SITUATIONS: readonly Situation[] = [
   ...OF_TERMS.map((one) => ({ ...one, isPartitioned: true as const })),
   { name: "the node's own log is served", enter: onHolder(() => undefined) },
   { name: 'the node stops', enter: onHolder(stop) },
-  { name: "the node's own log is adopted behind its back", enter: onHolder(cutOff) },
   {
-    name: 'the adopter reads the stream',
-    lacksLog: true,
-    async enter(world, silence) {
-      const node = await adopter(world, 'reading')
+    name: "the node's own log is moved behind its back",
+    enter: onHolder((node, world) => {
+      world.cluster.holdsMoves = false
+      return cutOff(node, world)
+    }),
+  },
+  ...(['reading', 'served'] as const).map((state) => ({
+    name: `the stream of a node that is gone is ${state === 'reading' ? 'read' : 'restored'}`,
+    lacksLog: true as const,
+    async enter(world: World, silence: () => void) {
+      const node = await restorer(world, state)
       silence()
       return node
     },
-  },
-  { name: 'the adopted log is served', enter: onAdopter(() => undefined) },
-  { name: 'the adopter stops', enter: onAdopter(stop) },
-  { name: 'the adopter is cut off', enter: onAdopter(cutOff) },
+  })),
   ...CONVERSION_STEPS.map((step) => ({
     name: `growing is at the step ${step}`,
     async enter(world: World, silence: () => void) {

@@ -46,7 +46,9 @@ export class World {
   }
 
   static async start(seed: number, isPartitioned: boolean): Promise<World> {
-    const world = await World.empty(seed)
+    const world = isPartitioned
+      ? await World.empty(seed)
+      : new World(await SimulatedCluster.justUpgraded(seed))
     const settings = { max_attempts: 5, keep_finished: '1h' }
     const defaults = { partitions: isPartitioned ? 1 : 0 }
     const line = `PUT /channel/declare?${QUEUE}&queue=true`
@@ -116,6 +118,8 @@ export class World {
   /** What the cluster says of the queue, once it can tell again. */
   async observe(): Promise<Record<string, unknown>> {
     const { timeline } = this.cluster
+    // The log of a node that is gone is readable again once it has moved.
+    this.cluster.holdsMoves = false
     const endMs = timeline.now + RECOVERY_MS
     const read = async (target: string): Promise<Reply['body'] | undefined> => {
       for (; ; await timeline.pass(1_000)) {

@@ -1,5 +1,5 @@
 // One random scenario: a topic is partitioned without a conversion while every node has a backlog of it, and its consumer
-// is ready on only one node during a few faults.
+// is ready on only one node during a few faults. The backlogs move into the shards meanwhile.
 
 import type { ChannelName } from '@tsq/protocol'
 
@@ -25,7 +25,7 @@ interface Message {
 export async function runEarlierMessages(
   seed: number,
 ): Promise<{ violations: readonly string[]; acked: number }> {
-  const cluster = await SimulatedCluster.start(seed)
+  const cluster = await SimulatedCluster.justUpgraded(seed)
   const { random, timeline, history } = cluster
   const messages: Message[] = []
   await cluster.change({ kind: 'set', values: { order_by: 'json:/key' } })
@@ -34,12 +34,13 @@ export async function runEarlierMessages(
   for (const node of cluster.nodes) await publish(cluster, node, node.name, messages)
   await partitionWithoutMoving(cluster, random.between(1, 3))
   await publish(cluster, random.pick(cluster.nodes), 'partitions', messages)
-  // The adopter of a lost node then has a whole backlog to deliver.
+  // A whole backlog must then be restored from the lost node's stream.
   if (random.chance(0.3)) ACTIONS['replace']!(cluster, random.pick(cluster.nodes), 1_000)
 
   consume(cluster, messages)
   for (let i = 0; i < FAULT_COUNT; i++) {
     await timeline.pass(random.pick([300, 1_500, 4_000]))
+    cluster.holdsMoves &&= random.chance(0.5)
     const running = cluster.listening.filter(({ isStopping }) => !isStopping)
     if (running.length === 0) continue
     ACTIONS[random.pick(FAULTS)]!(
@@ -48,6 +49,7 @@ export async function runEarlierMessages(
       random.pick([1_000, 5_500, 40_000]),
     )
   }
+  cluster.holdsMoves = false
   const waiting = () => messages.flatMap(({ isSettled }, number) => (isSettled ? [] : number))
   const isOver = () => history.violations.length > 0 || waiting().length === 0
   if (!(await timeline.until(isOver, RECOVERY_MS)))

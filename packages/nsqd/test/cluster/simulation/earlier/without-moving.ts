@@ -5,7 +5,8 @@ import type { SimulatedCluster } from '../cluster.ts'
 
 /**
  * Partitions a topic while no node answers for the replica stream of the last one, as when that node is
- * down. Nothing can be moved then, so every node's messages stay in its own log.
+ * down. Nothing can be moved then, so every node's messages stay in its own log. The cluster must have
+ * `holdsMoves`.
  */
 export async function partitionWithoutMoving(
   { listening, timeline }: SimulatedCluster,
@@ -14,10 +15,9 @@ export async function partitionWithoutMoving(
 ): Promise<void> {
   const { operations } = listening[0]!.coordinator
   const { replication } = listening.at(-1)!
-  const holdingsOf = replication.holdingsOf.bind(replication)
-  replication.holdingsOf = (name) => ({ ...holdingsOf(name), streams: [] })
+  Object.defineProperty(replication, 'streamName', { value: undefined, configurable: true })
   await timeline.wait(
     operations.change(topic as TopicName, { kind: 'set', values: { partitions } }),
   )
-  replication.holdingsOf = holdingsOf
+  Reflect.deleteProperty(replication, 'streamName')
 }

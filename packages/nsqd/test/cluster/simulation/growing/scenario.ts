@@ -16,14 +16,14 @@ import { CONVERSION_STEPS, hasReached } from './steps.ts'
 const LIVE = 'live' as ChannelName
 const PAUSED = 'paused' as ChannelName
 const FAULTS = ['kill', 'kill', 'kill', 'replace', 'stop', 'stall', 'isolate', 'loseQuorum']
-const LAYOUTS = ['ordered', 'one log', 'several logs', 'partitioned earlier', 'adopted'] as const
+const LAYOUTS = ['ordered', 'one log', 'several logs', 'partitioned earlier'] as const
 const KEYS = 3
 const RECOVERY_MS = 180_000
-/** Longer than it takes to fail over and to adopt. */
+/** Longer than it takes to fail over, and to restore the stream of a node that is gone. */
 const SETTLE_MS = 25_000
 
 export async function runGrowing(seed: number): Promise<readonly string[]> {
-  const cluster = await SimulatedCluster.start(seed, 3, 0.3)
+  const cluster = await SimulatedCluster.justUpgraded(seed, 3, 0.3)
   await new Scenario(cluster, seed).run()
   return cluster.history.violations
 }
@@ -40,7 +40,7 @@ class Scenario {
 
   constructor(cluster: SimulatedCluster, seed: number) {
     this.#cluster = cluster
-    this.#layout = LAYOUTS[seed % LAYOUTS.length]!
+    this.#layout = cluster.random.pick(LAYOUTS)
     this.#step = CONVERSION_STEPS[seed % (CONVERSION_STEPS.length + 1)]
   }
 
@@ -96,9 +96,6 @@ class Scenario {
       )
     }
     if (layout === 'partitioned earlier') await partitionWithoutMoving(cluster, 2)
-    if (layout !== 'adopted') return holders
-    ACTIONS['replace']!(cluster, holders.shift()!, 1_000)
-    await cluster.timeline.pass(SETTLE_MS)
     return holders
   }
 
@@ -199,6 +196,8 @@ class Scenario {
     const ms = random.pick([1_000, 9_000, 30_000])
     const victim = random.chance(0.6) ? holder : random.pick(cluster.listening)
     ACTIONS[random.pick(FAULTS)]!(cluster, victim, ms)
+    // Only the nodes themselves can move the log of a machine that was replaced.
+    cluster.holdsMoves = false
     await timeline.pass(ms + SETTLE_MS)
   }
 }

@@ -16,7 +16,7 @@ const termsOf = ({ listening }: SimulatedCluster): number[] =>
     Array.from(coordinator.shards.led.values(), (led) => led.term),
   )
 
-test('with a hung disk under the leader of everything, shards move, the backlog is adopted and the catalog changes', async () => {
+test('with a hung disk under the leader of everything, shards move, a backlog is delivered and the catalog changes', async () => {
   const [cluster, { servers, jetStream }] = await startMachines(SEED)
   const { timeline, nodes } = cluster
   const [hung, ...others] = nodes
@@ -36,11 +36,11 @@ test('with a hung disk under the leader of everything, shards move, the backlog 
   assert.ok(await timeline.until(areLed, 19_000), 'the shard moves')
   await timeline.pass(10_000)
   await cluster.change({ kind: 'create', channel: 'late' as ChannelName }, TOPIC, others[0])
-  assert.ok(await timeline.until(() => received.length > 0, 25_000), 'the backlog is adopted')
+  assert.ok(await timeline.until(() => received.length > 0, 25_000), 'the backlog is delivered')
   assert.deepEqual(cluster.history.violations, [])
 })
 
-test('after all three machines were cut off from each other, no shard has moved and no stream was adopted', async () => {
+test('after all three machines were cut off from each other, no shard has moved', async () => {
   const [cluster, { paths }] = await startMachines(SEED)
   const { timeline } = cluster
   await timeline.pass(4_000)
@@ -54,11 +54,6 @@ test('after all three machines were cut off from each other, no shard has moved 
   }
   await timeline.pass(55_000)
   assert.deepEqual(termsOf(cluster), [1, 1, 1])
-  const notes = cluster.nodes.flatMap((node) => node.notes)
-  assert.deepEqual(
-    notes.filter((text) => text.includes('adopting')),
-    [],
-  )
 })
 
 test('while listings are late, nobody asks for the streams of shards that are served', async (t) => {

@@ -14,7 +14,7 @@ const RECOVERY_MS = 30_000
 const DRAIN_MS = 180_000
 /** Longer than `--quorum-timeout`, for which a starting node holds requests. */
 const ALONE_MS = 20_000
-/** From just before the adoption of a node's stream until well after it. */
+/** From just before the first node's requests time out until well after that. */
 const LATE_MS = [14_000, 35_000] as const
 
 /** What becomes of the machines that return after the first. */
