@@ -11,7 +11,7 @@ import { SimulatedApi } from '../support/simulated-api.ts'
 import { TOPIC } from './simulation/clients.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'
 import type { Flags, SimulatedNode } from './simulation/node.ts'
-import { CHANNEL, type Delivery, idsOf, leaderOf, publishTo, subscribe } from './support.ts'
+import { CHANNEL, type Delivery, homeOf, idsOf, publishTo, subscribe } from './support.ts'
 
 const OTHERS: Flags = { replicatedTopics: 'other' }
 const SETTINGS = `/topic/settings?topic=${TOPIC}`
@@ -62,7 +62,7 @@ test('with the default level, a local topic syncs and a replicated one leaves th
   await put(SETTINGS, { durability: 'replicated' })
   await put(SETTINGS, { durability: null })
   await publish(3)
-  const home = leaderOf(cluster)!.coordinator.shards.led.get(0)!.find(TOPIC)!
+  const home = homeOf(cluster)!.broker.find(TOPIC)!.parts.at(-1)!
   assert.deepEqual([level.kept, home.level.ackAfter], ['replicated', 'write'])
 })
 

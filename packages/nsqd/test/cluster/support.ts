@@ -90,6 +90,15 @@ export const idsOf = (deliveries: readonly Delivery[]): number[] => deliveries.m
 export const leaderOf = ({ listening }: SimulatedCluster, shard = 0): SimulatedNode | undefined =>
   listening.find(({ coordinator }) => coordinator.leads(shard))
 
+/** The leader of the topic's first partition. */
+export function homeOf(
+  cluster: SimulatedCluster,
+  topic: string = TOPIC,
+): SimulatedNode | undefined {
+  const [partition] = cluster.listening[0]!.coordinator.catalog.get(topic)?.layout?.partitions ?? []
+  return partition && leaderOf(cluster, partition.shard)
+}
+
 /** Returns once NATS has stored `count` records of shard 0 that contain the text, before its response reaches the leader. */
 export async function untilStored({ timeline, nats }: SimulatedCluster, text: string, count = 1) {
   const { records } = nats.shards.byName.get('0')!

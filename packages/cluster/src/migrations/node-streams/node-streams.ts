@@ -99,9 +99,10 @@ export class NodeStreams {
     return [...this.#silent.values()]
   }
 
-  /** Whether no stream is left, and no node runs that could create one. */
+  /** Whether no stream is left, this node has noticed that of its own, and no node runs that could create one. */
   get #areGone(): boolean {
-    return this.#views?.length === 0 && this.#context.hasOlderPeers() !== true
+    const { own } = this.#context
+    return this.#views?.length === 0 && !own.term && this.#context.hasOlderPeers() !== true
   }
 
   /** The last owner of each stream. @throws errors of NATS. */

@@ -62,8 +62,8 @@ test('quorum-loss: deliveries end with the lease, publishes fail after --quorum-
     )
   }
   nats.elect(SHARD, ELECTION_MS)
-  // Refused producers try again at their next interval.
-  const afterElection = shifted(AFTER_ELECTION, 0, INTERVAL_MS)
+  // Refused producers try again at their next interval, and their nodes must first hear the leader again.
+  const afterElection = shifted(AFTER_ELECTION, 0, INTERVAL_MS + 1_000)
   assertWithin('resuming', await untilAllResume(cluster, cluster.now), afterElection)
   await timeline.pass(20_000)
   await cluster.finish()

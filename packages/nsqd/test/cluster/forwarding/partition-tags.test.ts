@@ -6,6 +6,7 @@ import { decodeReceipt, PARTITION_TAG_BYTES, readPartitionTag, withHeaders } fro
 import { TOPIC } from '../simulation/clients.ts'
 import type { SimulatedCluster } from '../simulation/cluster.ts'
 import { clusterWith, subscribe } from '../support.ts'
+import { LOCAL_TOPIC } from '../simulation/node.ts'
 
 const ASKING = { feature_negotiation: true, partition_tags: true }
 let lastId = 0
@@ -54,14 +55,14 @@ test('all nodes give a partitioned topic one tag, which changes with its layout'
   assert.notEqual(later[0], tag)
 })
 
-test('a plain OK goes to a client that did not ask, and for a topic without partitions', async () => {
+test('a plain OK goes to a client that did not ask, and for a local topic', async () => {
   const cluster = await clusterWith({ partitions: 3 })
   for (const identify of [{ feature_negotiation: true }, { partition_tags: true }]) {
     const { ask, isGranted } = await open(cluster, 0, identify)
     assert.deepEqual([isGranted, String(await ask(`PUB ${TOPIC}`, keyed()))], [false, 'OK'])
   }
   const { ask } = await open(cluster, 0, ASKING)
-  assert.equal(String(await ask('PUB other', keyed())), 'OK')
+  assert.equal(String(await ask(`PUB ${LOCAL_TOPIC}`, keyed())), 'OK')
 })
 
 test('a connection gets no more tags once it has published a message without a key or an id', async () => {

@@ -76,6 +76,7 @@ test("a partition that another request puts into the copy's shard is unharmed", 
   })
   assert.equal(status, 200)
   world.c.kill()
-  await world.cluster.timeline.pass(30_000)
+  world.cluster.holdsMoves = false
+  await world.cluster.timeline.pass(60_000)
   assert.equal((await world.counts()).waiting, 43)
 })

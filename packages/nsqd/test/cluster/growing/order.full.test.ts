@@ -101,6 +101,7 @@ test("a default keeps the order of a topic's backlog", async () => {
   // A topic that the setting creates would get partitions at once.
   await world.must(world.b, 'POST /topic/create?topic=plain')
   await world.set({ order_by: 'key' }, 'plain')
+  await world.cluster.timeline.pass(1_000)
   await world.must(world.a, 'POST /pub?topic=plain&key=k')
   const { warnings } = await world.must(
     world.b,

@@ -187,7 +187,9 @@ test('a copy survives the purges that come due while it waits', async () => {
   const options = { count: 2, maxPauseMs: 40_000, isDryRun: false }
   void world.first.coordinator.operations.grow('q' as TopicName, options)
   await world.cluster.timeline.pass(50_000)
+  world.cluster.holdsMoves = false
   await world.destroyFirst()
+  await world.cluster.timeline.pass(30_000)
   assert.equal((await world.grow()).partitions, 1)
   assert.equal((await world.counts()).waiting, 59)
   // The counts come from the checkpoint, so they include purged messages.

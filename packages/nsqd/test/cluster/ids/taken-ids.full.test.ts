@@ -11,7 +11,7 @@ import { joinedWorld, type World } from '../growing/world.ts'
 const EVENTS = 'topic=e&channel=c'
 const IDS = ['a', 'b', 'c', 'd', 'e', 'f']
 const SETUPS = {
-  'a replicated topic': { partitions: 0 },
+  'one partition': { partitions: 1 },
   partitions: { partitions: 3 },
   'tracked partitions': { partitions: 3, dedupe_by: 'id', track_ids: true },
 }
@@ -95,11 +95,13 @@ for (const [name, settings] of Object.entries(SETUPS)) {
   })
 }
 
-test('a client that does not know the refusal has no later command run', async () => {
-  const world = await worldWith({ partitions: 0 })
+test('a client that does not know the refusal has no later command answered, and can repeat it', async () => {
+  const world = await worldWith({ partitions: 1 })
   const responses = await pipeline(world, [message('a', '2'), message('x', '1')], false)
   assert.deepEqual(responses, ['E_BAD_MESSAGE PUB_EXT ID_TAKEN [0]', 'closed'])
-  assert.equal(await waitingIn(world), IDS.length)
+  // The later command was already on its way to the leader.
+  assert.deepEqual(await pipeline(world, [message('x', '1')], false), ['OK'])
+  assert.equal(await waitingIn(world), IDS.length + 1)
 })
 
 test('partitions refuse other content after a change of their count, and after a failover', async () => {

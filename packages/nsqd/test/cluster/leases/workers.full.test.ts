@@ -8,7 +8,7 @@ import { totalInFlight } from '@tsq/broker'
 import { consumerOn, stage } from '../remote/support.ts'
 import { TOPIC } from '../simulation/clients.ts'
 import { GRACE_MS, Worker } from '../simulation/leases/worker.ts'
-import { CHANNEL, justUpgradedWith, leaderOf, publishTo } from '../support.ts'
+import { CHANNEL, homeOf, justUpgradedWith, leaderOf, publishTo } from '../support.ts'
 import { FLAGS, moveTo, TIMEOUT_MS, workerOn } from './support.ts'
 
 /** Job 1 is running, and job 2 of its key waits. */
@@ -187,9 +187,9 @@ test('the stream of a node that is gone keeps its leases when it moves, and any 
   await timeline.pass(4_000)
   first!.kill()
   cluster.holdsMoves = false
-  assert.ok(await timeline.until(() => leaderOf(cluster) !== undefined, 40_000))
-  at.node = cluster.listening.find((node) => node !== leaderOf(cluster))!
-  const second = consumerOn(leaderOf(cluster)!)
+  assert.ok(await timeline.until(() => homeOf(cluster) !== undefined, 40_000))
+  at.node = cluster.listening.find((node) => node !== homeOf(cluster))!
+  const second = consumerOn(homeOf(cluster)!)
   await timeline.pass(TIMEOUT_MS + 5_000)
   assert.deepEqual([seen(), second.seen()], [['1/1'], []])
   runs[0]!.respond('FIN')

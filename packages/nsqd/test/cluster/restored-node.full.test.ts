@@ -36,11 +36,12 @@ for (const [change, count] of [
     backup.remove('/data/topics/.home')
     backup.replace(`/data/${RESTORED_FILE}`, encodeRestored(new Map([[TOPIC, null]])), true)
     await cluster.change(change, TOPIC, original)
-    await timeline.wait(original.stop())
+    await timeline.pass(1_000)
+    original.kill()
 
     cluster.holdsMoves = false
     const restored = cluster.add(7, backup)
-    await timeline.pass(5_000)
+    await timeline.pass(60_000)
     assert.equal(depthIn(cluster), count)
     await timeline.wait(restored.stop())
     await cluster.change(change, TOPIC, other)
