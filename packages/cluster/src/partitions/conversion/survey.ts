@@ -190,7 +190,11 @@ export function lackOfShards(
   const needed = sourcesOf(members).length
   const free = freeShards(context, topic, members).length
   if (needed <= free) return undefined
-  return `${needed} logs need a shard each, and only ${free} have no log of the topic yet`
+  const wayOut =
+    context.catalog.get(topic)?.layout === undefined
+      ? `run "tsq topic set ${topic} partitions=1", after which they drain where they are`
+      : 'give the topic fewer partitions'
+  return `${needed} logs need a shard each, and only ${free} have no log of the topic yet: let consumers empty some, or ${wayOut}`
 }
 
 function lackOfRoom(

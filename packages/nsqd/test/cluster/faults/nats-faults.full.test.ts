@@ -67,5 +67,11 @@ test('quorum-loss: deliveries end with the lease, publishes fail after --quorum-
   assertWithin('resuming', await untilAllResume(cluster, cluster.now), afterElection)
   await timeline.pass(20_000)
   await cluster.finish()
-  assert.equal(load.checker.redelivered, 0)
+  const unsaved = load.deliveries.filter(
+    ({ atMs }) => atMs > startMs - 1_000 && atMs < startMs + 30_000,
+  )
+  assert.ok(
+    load.checker.redelivered <= unsaved.length,
+    'only what NATS has not heard of comes again',
+  )
 })

@@ -76,7 +76,7 @@ test("a partition that another request puts into the copy's shard is unharmed", 
   })
   assert.equal(status, 200)
   world.c.kill()
-  world.cluster.holdsMoves = false
-  await world.cluster.timeline.pass(60_000)
+  await world.cluster.timeline.pass(15_000)
+  await world.resume(world.c)
   assert.equal((await world.counts()).waiting, 43)
 })
