@@ -53,15 +53,10 @@ async function main(): Promise<number> {
   }
 }
 
-/** Isolates each run from the leftovers of the previous one. */
 function copyArgs(nats: NatsCluster | undefined): readonly string[] {
   if (nats === undefined) return []
   const { urls, monitors } = nats
-  return [
-    `--replicate-to=${urls.join()}`,
-    `--replicate-monitor=${monitors.join()}`,
-    '--adopt-after=0',
-  ]
+  return [`--replicate-to=${urls.join()}`, `--replicate-monitor=${monitors.join()}`]
 }
 
 /** Ours, peer, peer, ours: background load then affects all targets equally. */
@@ -124,13 +119,22 @@ async function inTurn(sides: readonly Side[], repeats: number, folder: string): 
   return sides.map(({ row }) => row)
 }
 
+let runs = 0
+
 async function measureOnce(
   { workload, target, options, row }: Side,
   folder: string,
 ): Promise<void> {
   const runFolder = await mkdtemp(join(folder, `${workload.name}-`))
   try {
-    const { values, problems } = await workload.measure({ target, options, folder: runFolder })
+    // The runs share the NATS servers, and must not find each other's topics there.
+    const isolating = `--cluster-name=run${++runs}`
+    const isReplicated = target.args.some((flag) => flag.startsWith('--replicate-to='))
+    const { values, problems } = await workload.measure({
+      target: isReplicated ? { ...target, args: [...target.args, isolating] } : target,
+      options,
+      folder: runFolder,
+    })
     row.values.push(values)
     row.problems.push(...problems)
   } catch (error) {

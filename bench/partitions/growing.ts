@@ -1,4 +1,4 @@
-// Moves a single node's delayed jobs into a partition, while jobs are added to that queue and to another.
+// A single node joins a cluster. Its delayed jobs move into a shard, while jobs are added to that queue and to another.
 
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -10,8 +10,6 @@ import {
   NsqdProcess,
   parseNumber,
   peakResidentBytes,
-  resetPeak,
-  residentBytes,
   TempFolder,
   until,
 } from '@tsq/testing'
@@ -19,8 +17,7 @@ import { Queue } from 'tsq'
 
 import { nsqdCommand } from '../bundle.ts'
 
-const USAGE =
-  'usage: growing.js <nats-server> [--jobs=250000,1000000] [--partitions=1] [--logs=<folder>]'
+const USAGE = 'usage: growing.js <nats-server> [--jobs=250000,1000000] [--logs=<folder>]'
 const TOPIC = 'reminders'
 const DATA = { text: 'x'.repeat(90) }
 const DELAY = '30d'
@@ -34,7 +31,6 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     jobs: { type: 'string', default: '250000,1000000' },
-    partitions: { type: 'string', default: '1' },
     logs: { type: 'string' },
   },
 })
@@ -73,15 +69,12 @@ async function repeat(call: (count: number) => Promise<unknown>, signal: AbortSi
   return result
 }
 
-async function grow(node: NsqdProcess): Promise<number> {
-  const startMs = performance.now()
-  const url = `/topic/grow?topic=${TOPIC}&partitions=${values.partitions}`
-  await until(
-    'the topic has moved',
-    async () => JSON.parse(await node.requestOk('POST', url)).state === 'done',
-    WAIT,
-  )
-  return performance.now() - startMs
+/** Returns when the topic had its leader. */
+async function untilMoved(node: NsqdProcess): Promise<number> {
+  const isLed = async (): Promise<boolean> =>
+    typeof (await node.topic(TOPIC))?.partitions?.[0]?.leader === 'string'
+  await until('the topic has moved', isLed, WAIT)
+  return performance.now()
 }
 
 async function measure(jobs: number): Promise<string[]> {
@@ -109,19 +102,10 @@ async function measure(jobs: number): Promise<string[]> {
   await using third = await start(3)
   const restartMs = performance.now()
   await using first = await start(1)
-  const isReplicated = async (): Promise<boolean> => {
-    const { replication } = JSON.parse(await first.requestOk('GET', '/stats?format=json'))
-    return replication.state === 'open' && replication.without_copy_bytes === 0
-  }
-  await until('the backlog is replicated', isReplicated, WAIT)
-  const joinMs = performance.now() - restartMs
 
   const connection = [first, second, third].map(({ httpAddress }) => httpAddress)
   await using queue = new Queue(TOPIC, { connection }).on('warning', () => {})
   await using other = new Queue('other', { connection })
-  await Promise.all([queue.find(ids[0]!), other.add(DATA)])
-  const beforeBytes = residentBytes(first.pid)!
-  await resetPeak(first.pid)
   const stop = new AbortController()
   const calling = Promise.all([
     repeat((i) => queue.add(DATA, { id: `new-${i}`, delay: DELAY }), stop.signal),
@@ -131,7 +115,7 @@ async function measure(jobs: number): Promise<string[]> {
     ),
     repeat(() => other.add(DATA), stop.signal),
   ])
-  const growMs = await grow(second).finally(
+  const movedMs = await untilMoved(second).finally(
     () => void setTimeout(() => stop.abort(), AFTERWARDS_MS),
   )
   const calls = await calling
@@ -140,27 +124,23 @@ async function measure(jobs: number): Promise<string[]> {
   else process.exitCode = 1
   return [
     jobs.toLocaleString('en-US'),
-    ...[joinMs, growMs, ...calls.map(({ longestMs }) => longestMs)].map(
+    ...[movedMs - restartMs, ...calls.map(({ longestMs }) => longestMs)].map(
       (ms) => `${(ms / 1_000).toFixed(1)} s`,
     ),
     String(failures),
-    ...[beforeBytes, peakResidentBytes(first.pid)!].map(
-      (bytes) => `${Math.round(bytes / 2 ** 20)} MiB`,
-    ),
+    `${Math.round(peakResidentBytes(first.pid)! / 2 ** 20)} MiB`,
   ]
 }
 
 const printRow = (cells: readonly string[]): void => console.log(`| ${cells.join(' | ')} |`)
 const heads = [
   'Jobs',
-  'Joining',
-  'Moving',
+  'Joining and moving',
   'Longest add',
   'Longest find',
   'Longest add elsewhere',
   'Failed calls',
-  'Memory before',
-  'Peak',
+  'Peak memory',
 ]
 printRow(heads)
 printRow(heads.map(() => '---:'))

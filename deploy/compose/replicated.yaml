@@ -27,8 +27,6 @@ x-nsqd-environment: &nsqd-environment
   TSQ_NSQD_REPLICATE_TO: nats://nats-1:4222,nats://nats-2:4222,nats://nats-3:4222
   TSQ_NSQD_REPLICATE_MONITOR: nats-1:8222,nats-2:8222,nats-3:8222
   TSQ_NSQD_REPLICATE_STANDBY: 'true'
-  # How long the backlog of a stopped container waits for it before another takes it over.
-  TSQ_NSQD_ADOPT_STOPPED_AFTER: 30s
 
 x-nats: &nats
   image: docker.io/library/nats:2.15.4-alpine

@@ -3,8 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { parseDuration } from '@tsq/protocol'
-
 import { CHART, helm, helmMissing, renderYaml, REPLICATED } from './helm.ts'
 
 const withHelm = { skip: helmMissing() }
@@ -39,13 +37,8 @@ test('an image name that no pod could start from is refused', withHelm, () => {
   }
 })
 
-test('handoverAfter is refused without a unit, as nsqd would refuse it', withHelm, () => {
-  for (const text of ['30', '1m30', '0', '1m30s', '1.5 minutes']) {
-    const render = (): string =>
-      renderYaml('tsq', REPLICATED, `--set-string=replication.handoverAfter=${text}`)
-    if (parseDuration(text) === undefined) assert.throws(render, /duration with a unit/)
-    else assert.ok(render().includes(`--adopt-stopped-after=${text}\n`))
-  }
+test('an upgrade with --reuse-values may bring handoverAfter, which is ignored', withHelm, () => {
+  assert.doesNotMatch(replicated('replication.handoverAfter=30s'), /--adopt/)
 })
 
 test('a value without content is named, unless it is optional', withHelm, () => {

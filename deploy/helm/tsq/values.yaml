@@ -61,9 +61,7 @@ auth:
 
 replication:
   enabled: false
-  # How long the backlog of a terminated pod waits for it before another pod takes it over.
-  handoverAfter: 30s
-  # Keeps a second copy of each shard of partitioned topics, so that a failover does not read the backlog.
+  # Keeps a second copy of each shard, so that a failover does not read the backlog.
   standby: true
   # URLs of an existing NATS cluster. If empty, the chart runs three servers.
   servers: []

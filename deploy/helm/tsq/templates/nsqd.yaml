@@ -83,11 +83,6 @@ spec:
             # Pod addresses pass from one release to another.
             - --gossip-label={{ .Release.Namespace }}/{{ .Release.Name }}
             {{- if .Values.replication.enabled }}
-            {{- $handoverAfter := toString .Values.replication.handoverAfter | trim }}
-            {{- if not (regexMatch `^\+?(0|([0-9.]+\s*\pL+\s*)+)$` $handoverAfter) }}
-            {{- fail "replication.handoverAfter must be a duration with a unit, such as 30s" }}
-            {{- end }}
-            - --adopt-stopped-after={{ $handoverAfter }}
             {{- if $standby }}
             - --replicate-standby
             {{- end }}
