@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Consumer } from '@tsq/client'
 import { Admin } from '@tsq/admin/api'
 import { type Random, until } from '@tsq/testing'
-import type { ReplicatedCluster } from '@tsq/testing/cluster'
+import { ReplicatedCluster } from '@tsq/testing/cluster'
 
-import { onCluster } from '../replication/cluster.ts'
+import { natsProgram } from '../replication/nats-program.ts'
 
 const CHANNEL = 'workers'
 const WAIT = { timeoutMs: 120_000, everyMs: 250 }
@@ -33,12 +33,13 @@ interface Observed {
   maxLateMs: number
 }
 
-export function killLeaders(
+export async function killLeaders(
   rounds: number,
   random: Random,
   note: (text: string) => void,
 ): Promise<Outcome> {
-  return onCluster(9, async (cluster) => {
+  await using cluster = await ReplicatedCluster.start({ natsServer: await natsProgram() })
+  return await cluster.withLogs(async () => {
     using admin = new Admin({ lookupd: cluster.lookupd.httpAddress })
     await until(
       'all nodes are registered',

@@ -51,7 +51,7 @@ class Application {
     await Promise.all(adds)
   }
 
-  /** Has one language find and cancel what another has added, in several partitions. */
+  /** Has one language find and cancel what another has added. */
   async cancelSome(): Promise<void> {
     for (const [i, caller] of [...this.callers, ...this.callers].entries()) {
       const other = this.callers[(i + 1) % this.callers.length]!
@@ -137,7 +137,7 @@ async function during(
   }
 }
 
-/** A topic that the library partitions needs one address. For another, a consumer warns. */
+/** A replicated topic needs one address, with or without partitions. */
 async function consumeTopics(cluster: ReplicatedCluster, driver: string[], folder: TempFolder) {
   for (const settings of [{ partitions: 6, order_by: 'key', dedupe_by: 'id' }, undefined]) {
     const topic = cluster.nodes[0]!.uniqueTopicName()
@@ -148,9 +148,8 @@ async function consumeTopics(cluster: ReplicatedCluster, driver: string[], folde
     const consuming = JSON.stringify({ ...config, channel: 'audit' })
     using consumer = new WorkerProcess([...driver, consuming], folder.at(topic))
     await consumer.seen('message', 3)
-    if (settings === undefined) await consumer.logged('each node has its own messages')
     await consumer.stop()
-    if (settings !== undefined) assert.doesNotMatch(consumer.output, /its own messages/)
+    assert.doesNotMatch(consumer.output, /its own messages/)
   }
 }
 
@@ -190,8 +189,11 @@ test(
       applications.push(application)
       await application.addRound()
     }
-    const allLead = async () => new Set(await cluster.leaders(ROUTES[0])).size === 3
-    await cluster.until('all nodes lead', allLead)
+    const allLead = async (): Promise<boolean> => {
+      const leaders = await Promise.all(ROUTES.map((route) => cluster.leaders(route)))
+      return new Set(leaders.flat()).size === 3
+    }
+    await cluster.until('all nodes lead', allLead, STUCK_MS)
     for (const application of applications) await application.cancelSome()
 
     await t.test('with other topics', async () => {

@@ -2,12 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { sentSince } from '@tsq/testing'
 import type { ReplicatedNode } from '@tsq/testing/cluster'
 import type { Scenario } from './scenario.ts'
-import { TOPIC } from './topic.ts'
+import { type Layout, TOPIC } from './topic.ts'
 
 export interface FaultOptions {
-  readonly isPartitioned: boolean
+  readonly layout: Layout
   /** From 1. Some faults alternate between two variants. */
   readonly round: number
   /** Minimum durations. A fault also lasts until the other machines serve every key. */
@@ -23,11 +24,15 @@ export const FAULTS = {
   machine: loseMachine,
   network: partitionNetwork,
   pause,
+  quorum: loseQuorum,
   restart: restartInTurn,
   scale,
 } as const satisfies Record<string, Fault>
 
 export type FaultName = keyof typeof FAULTS
+
+/** Longer than `--quorum-timeout`, so that publishes are refused. */
+const QUORUM_LOSS_MS = 20_000
 
 /** In these, no two handlers of a key may overlap. */
 export const PLANNED: readonly FaultName[] = ['restart', 'scale']
@@ -40,6 +45,7 @@ export const PAUSE_LIMIT_MS: Readonly<Record<FaultName, number>> = {
   machine: 30_000,
   network: 30_000,
   pause: 30_000,
+  quorum: QUORUM_LOSS_MS + 30_000,
   restart: 20_000,
   scale: 20_000,
 }
@@ -89,6 +95,24 @@ async function pause(scenario: Scenario, options: FaultOptions): Promise<void> {
   await scenario.cluster.nats.healthy()
 }
 
+/** Two NATS servers are killed. No publish may be acknowledged until they are back. */
+async function loseQuorum(scenario: Scenario): Promise<void> {
+  const { cluster, load, random } = scenario
+  const left = random.pick(cluster.nats.servers)
+  const lost = cluster.nats.servers.filter((server) => server !== left)
+  await load.withBacklog(() => Promise.all(lost.map((server) => server.kill())))
+  scenario.log(`only ${left.name} runs`)
+  const start = load.history.length
+  await sleep(QUORUM_LOSS_MS)
+  const events = sentSince(load.history, start)
+  assert.deepEqual(
+    events.filter(({ type }) => type === 'acknowledged'),
+    [],
+  )
+  await cluster.nats.start()
+  scenario.log('the quorum is back')
+}
+
 /** Follows the guide: every nsqd, then every NATS server. */
 async function restartInTurn(scenario: Scenario): Promise<void> {
   const { cluster, load } = scenario
@@ -116,7 +140,7 @@ function lostShards(nodes: readonly ReplicatedNode[]): string[] {
 async function scale(scenario: Scenario, options: FaultOptions): Promise<void> {
   const { cluster, load } = scenario
   const added = await grow(scenario)
-  if (options.awaitsBalancing) {
+  if (options.awaitsBalancing && options.layout === 'partitions') {
     const leads = async (): Promise<boolean> => (await cluster.leaders(TOPIC)).includes(added)
     await load.until(`${added.name} leads a partition`, leads)
     scenario.log(`${added.name} leads a partition`)
@@ -146,12 +170,9 @@ async function retire(scenario: Scenario, node: ReplicatedNode, how: string): Pr
 }
 
 /** Picks the leader of a random partition, because losing any other node would prove little. */
-async function pickVictim(
-  scenario: Scenario,
-  { isPartitioned }: FaultOptions,
-): Promise<ReplicatedNode> {
+async function pickVictim(scenario: Scenario, { layout }: FaultOptions): Promise<ReplicatedNode> {
   const { cluster, random } = scenario
-  if (!isPartitioned) return random.pick(cluster.nodes)
+  if (layout === 'local') return random.pick(cluster.nodes)
   const found = await cluster.leaders(TOPIC)
   scenario.log(`the leaders are ${found.map(({ name }) => name).join(' ')}`)
   return random.pick(found)

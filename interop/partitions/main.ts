@@ -7,12 +7,13 @@ import { preparePrograms } from './clients/programs.ts'
 import { type FaultName, FAULTS } from './faults.ts'
 import { runFaults } from './run-faults.ts'
 
-const CONTROL = 'unpartitioned'
+const CONTROL = 'control'
 const SCENARIOS = [...Object.keys(FAULTS), CONTROL]
-const USAGE = `Usage: node interop/dist/partitions/main.js [--rounds=5] [--per-second=20] [--keep-logs] [scenario]...
+const USAGE = `Usage: node interop/dist/partitions/main.js [--rounds=5] [--per-second=20] [--home] [--keep-logs] [scenario]...
 
 Scenarios (default: all): ${SCENARIOS.join(', ')}
-"${CONTROL}" is one round of "network" on a topic without partitions, where the checker must find violations.
+"${CONTROL}" is one round of "network" on a local topic, where the checker must find violations.
+The others have a topic with six partitions, or with --home one without that setting.
 Needs root. TSQ_SEED sets the seed.
 `
 const FULL_SIZE = {
@@ -32,6 +33,7 @@ const { values, positionals } = parseArgs({
   options: {
     rounds: { type: 'string', default: '5' },
     'per-second': { type: 'string', default: '20' },
+    home: { type: 'boolean', default: false },
     'keep-logs': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
@@ -49,13 +51,14 @@ const programs = await preparePrograms()
 const created = Network.create()
 using network = typeof created === 'string' ? fail(created) : created
 const seed = longRunSeed()
+const layout = values.home ? 'home' : 'partitions'
 const common = { ...FULL_SIZE, network, programs, perSecond, seed, log: console.error }
 
 async function run(name: string): Promise<string> {
   const plan =
     name === CONTROL
-      ? ({ faults: ['network'], rounds: 1, isPartitioned: false } as const)
-      : { faults: [name as FaultName], rounds, isPartitioned: true }
+      ? ({ faults: ['network'], rounds: 1, layout: 'local' } as const)
+      : ({ faults: [name as FaultName], rounds, layout } as const)
   try {
     return `${name}: ${await runFaults({ ...common, ...plan, name, keepsLogs: values['keep-logs'] })}`
   } catch (error) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { type FaultName, type FaultOptions, FAULTS, PAUSE_LIMIT_MS, PLANNED } from './faults.ts'
-import { assertNoViolations, Scenario, type ScenarioOptions, summarize } from './scenario.ts'
-import { createPartitioned, createUnpartitioned } from './topic.ts'
+import { assertNoViolations, NSQD, Scenario, type ScenarioOptions, summarize } from './scenario.ts'
+import { createTopic } from './topic.ts'
 
 /** Once publishes are acknowledged again, the time for two more messages of each key and for the backlog before them. */
 const CATCH_UP_MS = 10_000
@@ -17,14 +17,15 @@ export interface RunOptions extends ScenarioOptions, Omit<FaultOptions, 'round'>
 /**
  * Injects faults into a new cluster under load, and returns a summary of the verdict.
  *
- * @throws if a partitioned topic shows a violation or recovers too slowly. An unpartitioned topic is the control: it must
+ * @throws if a replicated topic shows a violation or recovers too slowly. A local topic is the control: it must
  * lose nothing either, but the checker must find messages stored twice and out of order.
  */
 export async function runFaults(options: RunOptions): Promise<string> {
-  const { faults, rounds, isPartitioned } = options
-  await using scenario = await Scenario.start(options)
+  const { faults, rounds, layout } = options
+  const command = layout === 'local' ? [...NSQD, '--replicated-topics=other'] : NSQD
+  await using scenario = await Scenario.start({ ...options, command })
   const { cluster, channels } = scenario
-  await (isPartitioned ? createPartitioned : createUnpartitioned)(cluster, channels)
+  await createTopic(cluster, layout, channels)
   await scenario.startLoad()
   const catchUpMs = CATCH_UP_MS + SLOW_HANDLERS_IN_A_ROW * (options.slowHandlers?.maxMs ?? 0)
   const late: string[] = []
@@ -43,7 +44,7 @@ export async function runFaults(options: RunOptions): Promise<string> {
     }
   }
   const verdict = await scenario.verdict()
-  if (isPartitioned) {
+  if (layout !== 'local') {
     assertNoViolations(verdict)
     assert.deepEqual(late, [], 'recovery took too long')
   } else {

@@ -1,4 +1,4 @@
-// Consumers on third-party clients read from three replicated nsqds while one of them is lost with its disk.
+// Consumers on third-party clients read from three replicated nsqds while the topic's leader is lost with its disk.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Producer } from '@tsq/client'
@@ -11,12 +11,12 @@ import { startReplicated } from './nodes.ts'
 
 const TOPIC = 'orders'
 const MESSAGES_PER_NODE = 2_000
-/** A node's messages become due over this period, so that some are still pending when it dies. */
+/** A node's messages become due over this period, so that some are still pending when the leader dies. */
 const DUE_WITHIN_MS = 15_000
 const START_MS = 60_000
-const ADOPTED_MS = 60_000
+const FAILOVER_MS = 60_000
 
-test('go-nsq, pynsq and nsqjs miss nothing when a node is lost with its disk', async (t) => {
+test('go-nsq, pynsq and nsqjs miss nothing when the leader is lost with its disk', async (t) => {
   const programs = await prepareOrSkip(t, consumingPrograms)
   const natsServer = await prepareOrSkip(t, buildNatsServer)
   if (programs === undefined || natsServer === undefined) return
@@ -24,8 +24,8 @@ test('go-nsq, pynsq and nsqjs miss nothing when a node is lost with its disk', a
   await using lookupd = await RunningLookupd.start('ours')
   await using first = await startReplicated(1, lookupd, nats)
   await using second = await startReplicated(2, lookupd, nats)
-  await using victim = await startReplicated(3, lookupd, nats)
-  const nodes = [first, second, victim]
+  await using third = await startReplicated(3, lookupd, nats)
+  const nodes = [first, second, third]
   const channels = Object.keys(programs)
   for (const nsqd of nodes) {
     await nsqd.postOk(`/topic/create?topic=${TOPIC}`)
@@ -46,7 +46,8 @@ test('go-nsq, pynsq and nsqjs miss nothing when a node is lost with its disk', a
     await until('every client is connected', isRead, { timeoutMs: START_MS, everyMs: 100 })
   }
   const published = await Promise.all(nodes.map((nsqd, i) => publish(nsqd.tcpAddress, i + 1)))
-  const ofVictim = published[nodes.indexOf(victim)]!
+  const [{ leader } = {}] = (await first.topic(TOPIC))!.partitions!
+  const victim = nodes.find(({ httpPort }) => leader?.endsWith(`:${httpPort}`))!
 
   for (const { channel, received } of consumers) {
     await until(`${channel} reads from each node`, () =>
@@ -55,14 +56,14 @@ test('go-nsq, pynsq and nsqjs miss nothing when a node is lost with its disk', a
   }
   await victim.lose()
   for (const { channel, received } of consumers) {
-    const pending = ofVictim.filter((body) => !received.has(body)).length
-    t.diagnostic(`${channel} was still to get ${pending} messages of the lost node`)
+    const pending = published.flat().filter((body) => !received.has(body)).length
+    t.diagnostic(`${channel} was still to get ${pending} messages`)
     assert.ok(pending > 0)
   }
   for (const { channel, received } of consumers) {
     const missing = (): number => published.flat().filter((body) => !received.has(body)).length
     await until(`${channel} has everything`, () => missing() === 0, {
-      timeoutMs: ADOPTED_MS,
+      timeoutMs: FAILOVER_MS,
       everyMs: 100,
     })
   }

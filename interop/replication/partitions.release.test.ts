@@ -38,6 +38,8 @@ test('the catalog and partitioned topics', async (t) => {
       broadcastAddress: '127.0.0.1',
       replicateTo: nats.urls.join(','),
       replicateAssumeSynced: true,
+      // The others are local until they get partitions.
+      replicatedTopics: 'refunds,spacer',
       quorumTimeoutMs: 60_000,
     })
     nodes.set(nodeId, node)
@@ -326,16 +328,13 @@ test('the catalog and partitioned topics', async (t) => {
     await stop(3)
   })
 
-  await t.test(
-    'a deleted topic starts empty and unpartitioned, also on a node that was down',
-    async () => {
-      await withAdmin((admin) => admin.deleteTopic('invoices'))
-      await start(1)
-      assert.equal(nodes.get(1)!.broker.find('invoices'), undefined)
-      await withAdmin((admin) => admin.setTopicSettings('invoices', { ...INVOICES, partitions: 2 }))
-      assert.notEqual(await publish(1, invoice(5), '&answer=id'), 'OK')
-      const { topics } = await withAdmin((admin) => admin.stats({ topic: 'invoices' }))
-      assert.deepEqual([topics[0]!.depth, topics[0]!.channels], [1, []])
-    },
-  )
+  await t.test('a deleted topic starts empty, also on a node that was down', async () => {
+    await withAdmin((admin) => admin.deleteTopic('invoices'))
+    await start(1)
+    assert.equal(nodes.get(1)!.broker.find('invoices'), undefined)
+    await withAdmin((admin) => admin.setTopicSettings('invoices', { ...INVOICES, partitions: 2 }))
+    assert.notEqual(await publish(1, invoice(5), '&answer=id'), 'OK')
+    const { topics } = await withAdmin((admin) => admin.stats({ topic: 'invoices' }))
+    assert.deepEqual([topics[0]!.depth, topics[0]!.channels], [1, []])
+  })
 })

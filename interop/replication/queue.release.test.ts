@@ -106,10 +106,7 @@ test('ids and order hold across the cluster, through the loss of a node', async 
   await producer.publish('earlier', '1', { id: 'x', delayMs: 3_000_000 })
   await using existing = open('earlier')
   assert.equal(await existing.cancel('x'), 'cancelled')
-  await using restarted = open('earlier')
-  await restarted.ready()
-  assert.equal((await admin.topicSettings('earlier')).nodes[0]!.settings['partitions'], '0')
-  assert.match(warnings.join(), /the topic is not partitioned/)
+  assert.equal((await admin.topicSettings('earlier')).nodes[0]!.settings['partitions'], '1')
 
   await first.lose()
   await using late = open('mail', options)

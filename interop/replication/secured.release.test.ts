@@ -294,12 +294,15 @@ accounts {
         clusterName: 'leaf',
       })
       assert.equal(await node.request('/pub?topic=orders', 'through the leaf'), '200 OK')
-      await using reader = await connectNats({ ...options, domain: 'hub', clusterName: 'leaf' })
-      const isReadable = async (): Promise<boolean> =>
-        (await reader.replicaStreams.read(node.nsqd.replication!.streamName!, 1)).some(
-          ({ record }) => record.includes('through the leaf'),
-        )
-      await until('the message can be read', isReadable, WAIT)
+      await using consumer = new Consumer({
+        nsqd: node.nsqd.tcpAddress,
+        topic: 'orders',
+        channel: 'c',
+      })
+      const texts: string[] = []
+      consumer.run((message) => void texts.push(message.text()))
+      await until('the message is delivered', () => texts.includes('through the leaf'), WAIT)
+      assert.equal(node.nsqd.replication!.coordinator!.shards.led.size, 1)
     })
 
     const replicated = { replicateTo: nats.urls.join(), nodeId: 7 }
@@ -307,20 +310,17 @@ accounts {
 
     await t.test("is not disturbed by a running node's restored backup", async () => {
       assert.equal(await node.request('/pub?topic=orders', 'before'), '200 OK')
-      const { streamName, term } = node.nsqd.replication!
+      const terms = () => node.nsqd.replication!.coordinator!.shards.servedTerms
+      const before = terms()
       using folder = new TempFolder('restored')
       await backUp(
         node.nsqd.options.dataPath,
         async (chunks) => void (await restoreBackup(chunks, folder.path)),
       )
       await using copy = await startReady({ ...replicated, nodeId: 8, dataPath: folder.path })
-      assert.equal(copy.nsqd.broker.find('orders')?.stats().depth, 1)
-      assert.notEqual(copy.nsqd.replication!.streamName, streamName)
-      assert.equal(await node.request('/pub?topic=orders', 'after'), '200 OK')
-      assert.deepEqual(
-        [node.nsqd.replication!.streamName, node.nsqd.replication!.term],
-        [streamName, term],
-      )
+      assert.equal(await copy.request('/pub?topic=orders', 'after'), '200 OK')
+      assert.deepEqual(terms(), before)
+      assert.equal(node.nsqd.broker.find('orders')?.stats().depth, 2)
     })
 
     await t.test('is left by way of another server in lame duck mode', async () => {

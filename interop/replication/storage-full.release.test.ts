@@ -58,14 +58,13 @@ suite('a full NATS refuses publishes, says why, and recovers once they are consu
       ])
       await nsqd.listening()
       const replication = async () => JSON.parse(await nsqd.get('/stats?format=json')).replication
-      await until('the stream is open', async () => (await replication()).state === 'open', WAIT)
+      await until('it has joined', async () => (await replication()).state === 'open', WAIT)
       await until(
         'the reserve is settled',
         () =>
           nsqd.output.includes(hasReserve ? 'reserved' : 'failed to update the storage reserve'),
         WAIT,
       )
-      const { home: streamName } = await replication()
       if (isPinned) assert.equal((await nsqd.post('/pub?topic=unread', 'pending')).status, 200)
 
       const pending = new Set<number>()
@@ -98,8 +97,9 @@ suite('a full NATS refuses publishes, says why, and recovers once they are consu
         async () => (await nsqd.post('/pub?topic=orders', PADDING)).status === 200,
         WAIT,
       )
-      if (isPinned)
-        assert.equal((await replication()).home, streamName, 'the pending message kept its replica')
+      if (!isPinned) return
+      const [unread] = JSON.parse(await nsqd.get('/stats?format=json&topic=unread')).topics
+      assert.equal(unread.depth, 1, 'the pending message is kept')
     })
   }
 })

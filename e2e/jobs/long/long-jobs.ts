@@ -27,8 +27,6 @@ export interface LongJobsOptions {
   readonly connection: QueueOptions['connection']
   /** How long each job runs at least. */
   readonly jobMs: number
-  /** More settings of the queue, such as `partitions`. */
-  readonly settings?: QueueOptions['settings']
   /** The built checkout whose `Queue` adds and runs the jobs; by default this one. */
   readonly checkout?: string
 }
@@ -76,9 +74,8 @@ export class LongJobs implements AsyncDisposable {
   }
 
   private constructor(options: LongJobsOptions, QueueClass: typeof Queue) {
-    const { connection, settings } = options
     this.#options = options
-    this.#queueOptions = { connection, settings, orderBy: 'key' }
+    this.#queueOptions = { connection: options.connection, orderBy: 'key' }
     this.#queue = new QueueClass(NAME, this.#queueOptions).on('error', () => {})
   }
 

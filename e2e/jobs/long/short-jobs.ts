@@ -18,7 +18,7 @@ export class ShortJobs implements AsyncDisposable {
   #isStopped = false
 
   /** Resolves once a first job has run. */
-  static async start(options: Pick<QueueOptions, 'connection' | 'settings'>): Promise<ShortJobs> {
+  static async start(options: Pick<QueueOptions, 'connection'>): Promise<ShortJobs> {
     const jobs = new ShortJobs(options)
     try {
       await jobs.#add(0)
@@ -32,8 +32,8 @@ export class ShortJobs implements AsyncDisposable {
     return jobs
   }
 
-  private constructor({ connection, settings }: Pick<QueueOptions, 'connection' | 'settings'>) {
-    this.#queue = new Queue<number>('mail', { connection, settings }).on('error', () => {})
+  private constructor({ connection }: Pick<QueueOptions, 'connection'>) {
+    this.#queue = new Queue<number>('mail', { connection }).on('error', () => {})
     this.#queue.work(({ data }) => this.#onStart(data), { concurrency: 10 })
   }
 

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { throughPlannedEvents } from './three-nodes.ts'
 
 test(
-  'twelve jobs of two minutes each run once through dropped connections, a rolling restart, a rebalancing and a drain',
+  'twelve jobs of two minutes each run once through dropped connections, a rolling restart and a drain',
   { timeout: 900_000 },
   async (t) => {
     const waits = await throughPlannedEvents(120_000)

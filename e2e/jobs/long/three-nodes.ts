@@ -9,17 +9,8 @@ import { natsProgram } from '../../replication/nats-program.ts'
 import { LongJobs } from './long-jobs.ts'
 import { ShortJobs } from './short-jobs.ts'
 
-/** Every shard has a partition of both queues. */
-const SETTINGS = { partitions: 12 }
-/** A node gets shards only after it has run for a minute. */
-const BALANCING_MS = 180_000
-
 async function startCluster(command?: readonly string[]): Promise<ReplicatedCluster> {
   return ReplicatedCluster.start({ natsServer: await natsProgram(), command })
-}
-
-async function ledBy(cluster: ReplicatedCluster, node: ReplicatedNode): Promise<number> {
-  return (await cluster.leaders('exports')).filter((leader) => leader === node).length
 }
 
 /** As an operator does it: the next node stops only once this one can take shards again. */
@@ -45,7 +36,7 @@ async function restart(
 export async function throughPlannedEvents(jobMs: number): Promise<Record<string, number>> {
   await using cluster = await startCluster()
   return await cluster.withLogs(async () => {
-    const options = { connection: cluster.lookupd.httpAddress, settings: SETTINGS }
+    const options = { connection: cluster.lookupd.httpAddress }
     await using mail = await ShortJobs.start(options)
     await using jobs = await LongJobs.start({ ...options, jobMs })
     const waits: Record<string, number> = {}
@@ -56,20 +47,16 @@ export async function throughPlannedEvents(jobMs: number): Promise<Record<string
         await mail.caughtUp()
         waits[name] = Math.round(mail.longestWaitMs)
       })
-    const [first, , last] = cluster.nodes as [ReplicatedNode, ReplicatedNode, ReplicatedNode]
 
     await event('dropped connections', () => jobs.dropConnections())
     await event('rolling restart', async () => {
       for (const node of cluster.nodes) await restart(cluster, node, 'SIGTERM')
     })
-    await event('rebalancing', async () => {
-      const isBalanced = async (): Promise<boolean> => (await ledBy(cluster, last)) >= 4
-      await cluster.until('the last node has its share', isBalanced, BALANCING_MS)
-    })
     await jobs.endWave()
     await event('drain', async () => {
-      await first.drain()
-      await cluster.removeNode(first)
+      const [leader] = await cluster.leaders('exports')
+      await leader!.drain()
+      await cluster.removeNode(leader!)
       await cluster.leaders('exports')
       await jobs.dropConnections()
     })
@@ -88,7 +75,7 @@ export async function throughMixedReleases(older: string): Promise<number> {
   const command = [process.execPath, path.resolve(older, 'packages/tsq/bin/nsqd.js')]
   await using cluster = await startCluster(command)
   return await cluster.withLogs(async () => {
-    const options = { connection: cluster.lookupd.httpAddress, settings: SETTINGS }
+    const options = { connection: cluster.lookupd.httpAddress }
     await using jobs = await LongJobs.start({ ...options, jobMs: 0, checkout: older })
     const [first, second, third] = cluster.nodes as [ReplicatedNode, ReplicatedNode, ReplicatedNode]
     const upgrade = (node: ReplicatedNode): Promise<void> =>
@@ -103,7 +90,7 @@ export async function throughMixedReleases(older: string): Promise<number> {
     await jobs.during(async () => {
       await Promise.all([first.end('SIGKILL'), second.end('SIGTERM')])
       const leadsAll = async (): Promise<boolean> =>
-        (await ledBy(cluster, third)) === SETTINGS.partitions
+        (await cluster.leaders('exports')).every((leader) => leader === third)
       await cluster.until('the older node leads every partition', leadsAll)
       await Promise.all([first.restartAs(), second.restartAs()])
     })

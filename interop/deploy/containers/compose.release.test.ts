@@ -103,10 +103,6 @@ async function replicated(engine: Engine): Promise<void> {
     await engine.podman('rm', '-f', '-t0', project.container('nsqd-1'), project.container('nats-1'))
     await engine.podman('volume', 'rm', 'tsq-replicated_nsqd-1', 'tsq-replicated_nats-1')
   })
-  await engine.shows(
-    ['curl', '-s', `${ADMIN}/overview`],
-    /has adopted its replicated messages and is delivering/,
-  )
   await consume(project, 'nsqd-2', 'lost', lost)
   await engine.shows(
     ['curl', '-s', `${ADMIN}/overview`],

@@ -33,12 +33,10 @@ test('scale to four and down to three', (t, release) =>
   release.underLoad(t, 'planned', async () => {
     await scale(release, 4)
     const stats = 'curl -sSf -m 5 tsq-nsqd-3.tsq-nsqd-pods:4151/stats?format=json'
-    // Until it leads a partition and has a backlog of its own.
-    for (const topic of ['invoices', 'orders']) {
-      await release.cluster.untilSucceeds(
-        `${stats} | jq -e '.topics[] | select(.topic_name == "${topic}") | any(.channels[]; .depth > 0)'`,
-      )
-    }
+    // Until it leads a partition with a backlog.
+    await release.cluster.untilSucceeds(
+      `${stats} | jq -e '.topics[] | select(.topic_name == "invoices") | any(.channels[]; .depth > 0)'`,
+    )
     await scale(release, 3)
     await release.run('kubectl wait --for=delete pod/tsq-nsqd-3 --timeout=2m')
   }))

@@ -44,21 +44,13 @@ async function playSample(t: TestContext, site: Site): Promise<void> {
   ])
 }
 
-/**
- * A node that is silent may only be cut off, and would then store the topic's messages outside its
- * partitions. So the first partitions wait until that node has been adopted, which may take a little
- * longer than one request's `--quorum-timeout`.
- */
-async function partitionBeforeAdoption({ nodes, secrets }: Site): Promise<void> {
-  const killed = nodes[0]!.tcpAddress
+/** A node without a stream of its own holds up no new topic. Only a shard that it led does, until its failover. */
+async function createWithoutNode({ nodes, secrets }: Site): Promise<void> {
   const survivor = nodes[1]!.httpAddress
   using admin = new Admin({ nsqd: survivor, authSecret: secrets.admin, allowPartial: true })
-  const partition = async () => (await admin.setTopicSettings('new', { partitions: 1 })).failed
-  for (const { code, message } of await partition()) {
-    assert.equal(code, 'NOT_REPLICATED', message)
-    assert.ok(message.includes(`repeat it - waiting for ${killed}`), message)
-  }
-  assert.deepEqual(await partition(), [])
+  assert.deepEqual((await admin.createChannel('new', 'first')).failed, [])
+  const [topic] = (await admin.stats({ topic: 'new' })).topics
+  assert.equal(topic?.partitions?.length, 1)
 }
 
 test('one node answers the generated users as the oracle does', { skip }, async (t) => {
@@ -74,9 +66,7 @@ test('a cluster behind one address answers as the oracle does', { skip }, async 
   await t.test('with all nodes', (inner) => playSample(inner, site))
 
   await site.nodes[0]!.end('SIGKILL')
-  await t.test('a new topic waits for the adoption of a killed node', () =>
-    partitionBeforeAdoption(site),
-  )
+  await t.test('a new topic gets its leader just after a kill', () => createWithoutNode(site))
   const running = new Set<string | null>(site.nodes.slice(1).map((node) => node.httpAddress))
   const hasFailedOver = async (): Promise<boolean> => {
     const leaders = (await admin.stats()).topics.flatMap(({ partitions = [] }) => partitions)

@@ -25,7 +25,7 @@ const DROPOUT = /^network:cut$|^process:(nsqd|both):(frozen|killed)$/
 /** No failover is quicker. */
 const FAILOVER_MS = 3_000
 const LOSS_MS = 70_000
-/** Long enough for the node's shards and its own stream to be taken over. */
+/** Long enough for the node's shards to be taken over. */
 const FIRST_STOP_MS = 20_000
 /** Its NATS server has started by then, and its nsqd has not. */
 const CATCHING_UP_MS = 1_000

@@ -102,7 +102,7 @@ export async function startCluster(
       leaders.set(`TSQSHARD_${shard}`, serverFor(roles[servers[i]!]))
     }
   }
-  // The catalogs and the nodes' own streams.
+  // The catalogs and the nodes' reserves.
   for (const stream of [...(await jetStream.leaders()).keys()].toSorted()) {
     if (!leaders.has(stream)) leaders.set(stream, serverFor(random.pick(machines)))
   }

@@ -7,6 +7,7 @@ import { prepareOrSkip } from '../../skip.ts'
 import { preparePrograms } from '../clients/programs.ts'
 import type { FaultName } from '../faults.ts'
 import { runFaults } from '../run-faults.ts'
+import type { Layout } from '../topic.ts'
 
 const SHORT = { perSecond: 20, partitionMs: 0, pauseMs: 0, awaitsBalancing: false }
 /** Just long enough to outlast a handover that does not wait for handlers. */
@@ -16,7 +17,7 @@ const RESTART_HANDLER_MS = 1_500
 export async function runShortForm(
   t: TestContext,
   fault: FaultName,
-  { isPartitioned = true, rounds = 1 } = {},
+  { layout = 'partitions', rounds = 1 }: { layout?: Layout; rounds?: number } = {},
 ): Promise<void> {
   const created = Network.create()
   if (typeof created === 'string') return t.skip(created)
@@ -25,6 +26,6 @@ export async function runShortForm(
   if (programs === undefined) return
   const log = (text: string): void => t.diagnostic(text)
   const slowHandlers = { maxMs: fault === 'restart' ? RESTART_HANDLER_MS : 0, probability: 0 }
-  const plan = { ...SHORT, name: fault, faults: [fault], isPartitioned, rounds, slowHandlers }
+  const plan = { ...SHORT, name: fault, faults: [fault], layout, rounds, slowHandlers }
   log(await runFaults({ ...plan, network, programs, seed: SEED, log }))
 }

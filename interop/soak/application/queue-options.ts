@@ -7,7 +7,7 @@ import { ATTEMPTS, RETRY_MS } from '../verdict/record.ts'
 /**
  * Every instance of both queues has these.
  *
- * @param onlyHost the first machine, for as long as the queues are not partitioned.
+ * @param onlyHost the first machine, for as long as it is the only one.
  */
 export function queueOptions(onlyHost: string | undefined): QueueOptions {
   const connection =

@@ -65,7 +65,6 @@ export async function startSingleNode(site: Site, options: SiteOptions): Promise
   await send('PUT', `/topic/settings?topic=${TOPIC}`, JSON.stringify(SETTINGS))
   for (const channel of CHANNELS)
     await send('POST', `/channel/create?topic=${TOPIC}&channel=${channel}`)
-  // This setting makes `tsq cluster grow` move the topic into partitions.
   await send('PUT', `/topic/settings?topic=${PARTITIONED_TOPIC}`, '{"dedupe_by":"id"}')
   await send('POST', `/topic/create?topic=${LOCAL_TOPIC}`)
   for (const topic of HTTP_TOPICS)

@@ -77,7 +77,7 @@ export interface AnswerRecord extends Pick<JobRecord, 'jobs' | 'faults'> {
   readonly answers: readonly Answer[]
 }
 
-/** The topics of the HTTP clients. The second is partitioned when the cluster grows. */
+/** The topics of the HTTP clients. The second is replicated when the cluster grows. */
 export const LOCAL_TOPIC = 'clicks'
 export const PARTITIONED_TOPIC = 'receipts'
 

@@ -1,5 +1,5 @@
 // workload.js publish|consume <topic> [bytes]: an application with the guide's options, in the cluster's folder.
-// It uses the partitioned <topic> and the unpartitioned <topic>.plain, until the file <topic>.<role>.stop exists.
+// It uses <topic>, which has several partitions, and <topic>.plain, until the file <topic>.<role>.stop exists.
 
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'

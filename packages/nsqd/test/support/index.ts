@@ -1,6 +1,5 @@
 // Helpers for tests outside this package, such as those that inspect or claim replica streams. Never published.
 
-export { seizeStream } from './seize-stream.ts'
 export type { Transport, TransportEvents } from '../../src/session/transport.ts'
 export { MemoryNsqd } from './memory-nsqd.ts'
 export { ACTIONS as CLUSTER_ACTIONS } from '../cluster/simulation/actions/index.ts'

@@ -34,6 +34,13 @@ export interface ClusterOptions {
   readonly dataFolder?: string
 }
 
+export interface NodeOptions {
+  /** Defaults to this checkout's nsqd. */
+  readonly command?: readonly string[] | undefined
+  /** An existing one, such as a restored backup. */
+  readonly dataPath?: string
+}
+
 interface Machine {
   readonly location: NetworkLocation
   /** The nsqds that run on a machine one after another have the same addresses. */
@@ -101,9 +108,9 @@ export class ReplicatedCluster implements AsyncDisposable {
   }
 
   /** Starts a node that the cluster has never seen, on the first machine without one or on a new machine without NATS. */
-  async addNode(): Promise<ReplicatedNode> {
+  async addNode(options: NodeOptions = {}): Promise<ReplicatedNode> {
     const free = this.#machines.find(({ node }) => node === undefined)
-    const node = this.#spawnNode(free ?? (await this.#addMachine()), undefined)
+    const node = this.#spawnNode(free ?? (await this.#addMachine()), options)
     await node.listening()
     this.nodes.push(node)
     return node
@@ -226,11 +233,11 @@ export class ReplicatedCluster implements AsyncDisposable {
     if (hasLookupd) {
       this.#lookupd = await startDaemon('nsqlookupd', { location: this.clientLocation, logFolder })
     }
-    this.nodes.push(...this.#machines.map((machine) => this.#spawnNode(machine, command)))
+    this.nodes.push(...this.#machines.map((machine) => this.#spawnNode(machine, { command })))
     await Promise.all(this.nodes.map((node) => node.listening()))
     for (const node of this.nodes) {
       const isOpen = async (): Promise<boolean> => (await node.replication())?.state === 'open'
-      await this.withLogs(() => this.until(`${node.name} has a replica stream`, isOpen))
+      await this.withLogs(() => this.until(`${node.name} has joined`, isOpen))
     }
   }
 
@@ -246,11 +253,11 @@ export class ReplicatedCluster implements AsyncDisposable {
     return machine
   }
 
-  #spawnNode(machine: Machine, command: readonly string[] | undefined): ReplicatedNode {
+  #spawnNode(machine: Machine, options: NodeOptions): ReplicatedNode {
     const { flags = [], logFolder, dataFolder = this.#folder.path } = this.#options
     const name = `nsqd-${++this.#lastNodeId}`
-    const dataPath = path.join(dataFolder, name)
-    mkdirSync(dataPath)
+    const { command, dataPath = path.join(dataFolder, name) } = options
+    mkdirSync(dataPath, { recursive: true })
     machine.node = new ReplicatedNode({
       name,
       command,

@@ -10,14 +10,12 @@ const STATS_TIMEOUT_MS = 5_000
 
 /** The replication fields of `/stats` that tests read. */
 export interface ReplicationStats {
+  /** Its own stream, which only a data path of 0.9.0 has. */
   readonly home: string | null
   readonly state: string
-  readonly term: number
-  readonly bytes: number
-  readonly without_copy_bytes: number
+  /** The streams of other nodes that it has taken over. */
   readonly adopted: readonly {
     readonly home: string
-    readonly from: string
     /** Its remaining messages; null until it is fully restored. */
     readonly message_count: number | null
   }[]
@@ -112,11 +110,5 @@ export class ReplicatedNode extends NsqdProcess {
   async replication(): Promise<ReplicationStats | undefined> {
     if (this.#isPaused) return undefined
     return (await this.stats().catch(() => undefined))?.replication
-  }
-
-  /** Whether it has fully adopted another node's replica stream. */
-  async isServing(): Promise<boolean> {
-    const adopted = (await this.replication())?.adopted ?? []
-    return adopted.some(({ message_count: count }) => count !== null)
   }
 }

@@ -125,6 +125,12 @@ ${config}
     await untilFullMesh(this.servers)
   }
 
+  /** The streams that nodes of 0.9.0 have created for their own logs. All servers must run. */
+  async nodeStreams(): Promise<string[]> {
+    const names = await Promise.all(this.servers.map((server) => server.streamNames()))
+    return [...new Set(names.flat())].filter((name) => name.startsWith('TSQ_'))
+  }
+
   /** The leader of a stream; undefined while it has none. */
   async leaderOf(stream: string): Promise<NatsServer | undefined> {
     for (const server of this.servers) {

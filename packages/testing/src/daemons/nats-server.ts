@@ -202,11 +202,17 @@ export class NatsServer {
 
   /** Its view of a stream; undefined if it has no replica. */
   async detailOf(stream: string): Promise<StreamDetail | undefined> {
+    return (await this.#details()).find(({ name }) => name === stream)
+  }
+
+  /** The streams of which it has a replica. */
+  async streamNames(): Promise<string[]> {
+    return (await this.#details()).map(({ name }) => name)
+  }
+
+  async #details(): Promise<StreamDetail[]> {
     const response = (await this.get('/jsz?streams=true')) as JetStreamStatus
-    const streams = (response.account_details ?? []).flatMap(
-      ({ stream_detail }) => stream_detail ?? [],
-    )
-    return streams.find(({ name }) => name === stream)
+    return (response.account_details ?? []).flatMap(({ stream_detail }) => stream_detail ?? [])
   }
 
   async get(target: string): Promise<unknown> {

@@ -1,3 +1,0 @@
-import { testScenarios } from './short-forms.ts'
-
-testScenarios('fencing')
