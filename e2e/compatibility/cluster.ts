@@ -1,7 +1,7 @@
 // The fixture of a cluster whose only node was killed during a change of a partition count and a schedule's run.
 //
-// From the release with cluster backups on, it also has such a backup, an interrupted restore, tombstones.json, a replica
-// stream that replaces a lost one, and the data path of a restored node.
+// From the release with cluster backups on, it also has such a backup, an interrupted restore, and tombstones.json. While nodes
+// had streams, it has one that replaces a lost one, and the data path of a restored node.
 
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -17,6 +17,7 @@ import {
   loadStreams,
   saveStreams,
   streamsContain,
+  untilNoNodeStream,
 } from './nats-streams.ts'
 import { createPartitioned, untilLeading } from './partitions.ts'
 import {
@@ -46,7 +47,11 @@ import {
 const BACKUP = 'cluster.tsqbackup'
 const RESIZING = { topic: 'resizing', from: 1, to: 2 }
 const HOUR_MS = 3_600_000
-const REPLACES = /"replaces":"[^"]+"/
+
+interface Traits {
+  readonly hasClusterBackups: boolean
+  readonly hasNodeStreams: boolean
+}
 
 function startNode(
   checkout: string,
@@ -126,16 +131,17 @@ async function writeEarlierRun(
   release: string,
   folder: string,
   nats: NatsCluster,
+  hasNodeStreams: boolean,
 ): Promise<Buffer> {
   const dataPath = path.join(folder, 'node')
   await using lookupd = await startLookupd(release)
   await using nsqd = await startNode(release, dataPath, nats, [lookupdFlag(lookupd)])
-  await writeRestoredNode(release, nsqd, folder)
+  if (hasNodeStreams) await writeRestoredNode(release, nsqd, folder)
   await createPartitioned(nsqd, 'tombstoned', { partitions: 1 })
   await untilRegistered(lookupd, 'tombstoned')
   await post(lookupd, `/topic/tombstone?topic=tombstoned&node=${nsqd.httpAddress}`)
   await nsqd.stop()
-  await deleteStream(nats, (await lastOwnerRecord(nats)).stream)
+  if (hasNodeStreams) await deleteStream(nats, (await lastOwnerRecord(nats)).stream)
   const tombstones = readFileSync(path.join(dataPath, 'tombstones.json'))
   assert.deepEqual(JSON.parse(tombstones.toString()), { topics: ['tombstoned'], complete: true })
   return tombstones
@@ -158,7 +164,7 @@ export async function writeCluster(
   release: string,
   folder: string,
   natsServer: string,
-  hasClusterBackups: boolean,
+  { hasClusterBackups, hasNodeStreams }: Traits,
 ): Promise<void> {
   const dataPath = path.join(folder, 'node')
   const backup = path.join(folder, BACKUP)
@@ -169,7 +175,9 @@ export async function writeCluster(
     await writeBackup(release, node, lost, backup)
   }
   await using nats = await NatsCluster.start(natsServer)
-  const tombstones = hasClusterBackups ? await writeEarlierRun(release, folder, nats) : undefined
+  const tombstones = hasClusterBackups
+    ? await writeEarlierRun(release, folder, nats, hasNodeStreams)
+    : undefined
   const killing = killBeforeWriting(KILL_POINTS.stored)
   await using nsqd = await startNode(release, dataPath, nats, [], [killing])
   await beginResize(nsqd, nats)
@@ -180,7 +188,8 @@ export async function writeCluster(
   }
   const file = path.join(folder, 'streams.json')
   await saveStreams(nats, file)
-  const later = ['"isRestoring":true', '"restore":{', '"pauseMs"', '"replaces"']
+  const later = ['"isRestoring":true', '"restore":{', '"pauseMs"']
+  if (hasNodeStreams) later.push('"replaces"')
   for (const text of ['"resize":{', '"run":{', '"marks"', ...(hasClusterBackups ? later : [])]) {
     assert.ok(streamsContain(file, text), `NATS has ${text}`)
   }
@@ -202,7 +211,6 @@ export async function checkCluster(folder: string, natsServer: string): Promise<
 
   // It refuses a partitioned topic that the cluster has, unless that is from an unfinished restore of this backup.
   tsq(THIS_CHECKOUT, ['restore', natsFlag(nats), backup])
-  const stored = await lastOwnerRecord(nats)
   await using lookupd = await startLookupd(THIS_CHECKOUT)
   await using nsqd = await startNode(THIS_CHECKOUT, dataPath, nats, [lookupdFlag(lookupd)])
   await assertTombstones(nsqd, lookupd)
@@ -210,10 +218,6 @@ export async function checkCluster(folder: string, natsServer: string): Promise<
   await assertRunsOnce(nsqd)
   await post(nsqd, '/schedule/delete?name=interrupted')
   await assertRestored(nsqd)
-
-  // The node resumes its stream, and still names the one that it replaced.
-  const resumed = await lastOwnerRecord(nats)
-  assert.ok(resumed.stream === stored.stream && resumed.seq > stored.seq)
-  assert.equal(REPLACES.exec(resumed.text)?.[0], REPLACES.exec(stored.text)![0])
-  await checkRestoredNode(folder, nats)
+  await untilNoNodeStream(nats)
+  if (existsSync(path.join(folder, 'restored-node'))) await checkRestoredNode(folder, nats)
 }

@@ -5,7 +5,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 
 import { jetstreamManager, type StreamAPI, type StreamConfig } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'
-import { type NatsCluster, untilStreamIsRouted } from '@tsq/testing'
+import { type NatsCluster, until, untilStreamIsRouted } from '@tsq/testing'
+
+import { CLUSTER_WAIT } from './scenario.ts'
 
 /** Replica streams, shards, the catalog and the schedules. The storage reserve is only padding. */
 const SAVED_STREAMS = /^(TSQ_|TSQSHARD_|TSQCATALOG$|TSQSCHEDULES$)/
@@ -87,10 +89,15 @@ export async function lastMessage(
   return { stream, seq: message.seq, text: Buffer.from(message.data).toString('latin1') }
 }
 
+/** Waits until the logs of all nodes have moved into shards. */
+export function untilNoNodeStream(nats: NatsCluster): Promise<void> {
+  const areGone = async (): Promise<boolean> => (await nats.nodeStreams()).length === 0
+  return until('the streams of the nodes are deleted', areGone, { ...CLUSTER_WAIT, everyMs: 500 })
+}
+
 /** Of the only node's replica stream. */
 export async function lastOwnerRecord(nats: NatsCluster): Promise<StoredMessage> {
-  const names = await withStreams(nats, (streams) => streams.names().next())
-  const [stream = '', ...others] = names.filter((name) => name.startsWith('TSQ_'))
+  const [stream = '', ...others] = await nats.nodeStreams()
   assert.deepEqual(others, [])
   return lastMessage(nats, stream, `tsq.owner.${stream.slice('TSQ_'.length)}`)
 }

@@ -6,7 +6,7 @@ import path from 'node:path'
 
 import { type DaemonProcess, NatsCluster, until } from '@tsq/testing'
 
-import { loadStreams, saveStreams, streamsContain } from './nats-streams.ts'
+import { loadStreams, saveStreams, streamsContain, untilNoNodeStream } from './nats-streams.ts'
 import { assertDeferred, fillDeferred, FRAME_MAGIC } from './parts/large-channels.ts'
 import { assertSchedules, setSchedules } from './parts/schedules.ts'
 import {
@@ -60,9 +60,9 @@ export async function untilLeading(
 ): Promise<void> {
   const leadsAll = async (): Promise<boolean> => {
     const { topics } = JSON.parse(await nsqd.get(`/stats?format=json&topic=${topic}`)) as {
-      topics: { partitions?: { leader: string | null }[] }[]
+      topics: { partitions?: { leader: string | null }[] }[] | null
     }
-    const led = topics[0]?.partitions?.filter(({ leader }) => leader === nsqd.httpAddress)
+    const led = topics?.[0]?.partitions?.filter(({ leader }) => leader === nsqd.httpAddress)
     return led?.length === count
   }
   await until(`the node leads every partition of ${topic}`, leadsAll, CLUSTER_WAIT)
@@ -198,5 +198,7 @@ export async function checkPartitions(
   await checkResized(nsqd)
   await untilLeading(nsqd, 'reminders', 1)
   await assertDeferred(nsqd)
+  // A new home waits for the stream of a node that was killed.
+  await untilNoNodeStream(nats)
   await assertSchedules(nsqd)
 }

@@ -76,6 +76,7 @@ const NEED_NATS = [
   'stranded',
   'replicated-jobs',
   'grown',
+  'homes',
   'implied-settings',
   'drained',
   'joined-numbers',

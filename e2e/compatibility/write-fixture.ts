@@ -35,6 +35,7 @@ import { writeFingerprints } from './parts/fingerprints.ts'
 import { writeFinished } from './parts/finished.ts'
 import { writeFreedIds } from './parts/freed-ids.ts'
 import { writeGrown } from './parts/grown.ts'
+import { writeHomes } from './parts/homes.ts'
 import { writeHttpRecordings } from './parts/http-recordings.ts'
 import { writeImpliedSettings } from './parts/implied-settings.ts'
 import { writeImported } from './parts/imported.ts'
@@ -107,6 +108,8 @@ const hasRecords = existsSync(path.join(release, 'packages/broker/src/finished')
 const hasFilters = existsSync(path.join(release, 'packages/broker/src/channel/filter'))
 /** Whether it is later than 0.7.0. */
 const hasSharedNames = existsSync(path.join(release, 'packages/nsqd/src/shared-topics'))
+/** Whether it is 0.9.0 or earlier. */
+const hasNodeStreams = !existsSync(path.join(release, 'packages/cluster/src/partitions/homes'))
 
 function folder(part: string): string {
   mkdirSync(work.at(part), { recursive: true })
@@ -264,7 +267,8 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   'replay-state': [hasSchedules, (into) => writeReplayState(release, into)],
   cluster: [
     hasSchedules,
-    async (into) => writeCluster(release, into, await natsProgram(), hasClusterBackups),
+    async (into) =>
+      writeCluster(release, into, await natsProgram(), { hasClusterBackups, hasNodeStreams }),
   ],
   tenants: [hasClusterBackups, (into) => writeTenants(release, into)],
   padding: [hasClusterBackups, (into) => writePadding(release, into)],
@@ -295,7 +299,10 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   'node-state': [hasRecords, (into) => writeNodeState(release, into)],
   filters: [hasFilters, (into) => writeFilters(release, into)],
   removals: [hasFilters, (into) => writeRemovals(release, into)],
-  grown: [hasFilters, async (into) => writeGrown(release, into, await natsProgram())],
+  grown: [
+    hasFilters && hasNodeStreams,
+    async (into) => writeGrown(release, into, await natsProgram()),
+  ],
   'implied-settings': [
     hasFilters,
     async (into) => writeImpliedSettings(release, into, await natsProgram()),
@@ -309,7 +316,11 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   'schedule-ids': [hasSharedNames, (into) => writeScheduleIds(release, into)],
   'shared-names': [hasSharedNames, (into) => writeSharedNames(release, into)],
   'spared-channels': [hasSharedNames, (into) => writeSparedChannels(release, into)],
-  drained: [hasSharedNames, async (into) => writeDrained(release, into, await natsProgram())],
+  homes: [!hasNodeStreams, async (into) => writeHomes(release, into, await natsProgram())],
+  drained: [
+    hasSharedNames && hasNodeStreams,
+    async (into) => writeDrained(release, into, await natsProgram()),
+  ],
   'joined-numbers': [
     hasSharedNames,
     async (into) => writeJoinedNumbers(release, into, await natsProgram()),

@@ -9,6 +9,7 @@ import type * as Cluster from '../../e2e/compatibility/cluster.ts'
 import type * as Partitions from '../../e2e/compatibility/partitions.ts'
 import type * as Drained from '../../e2e/compatibility/parts/drained.ts'
 import type * as Grown from '../../e2e/compatibility/parts/grown.ts'
+import type * as Homes from '../../e2e/compatibility/parts/homes.ts'
 import type * as Implied from '../../e2e/compatibility/parts/implied-settings.ts'
 import type * as JoinedNumbers from '../../e2e/compatibility/parts/joined-numbers.ts'
 import type * as ReplicatedConfirmations from '../../e2e/compatibility/parts/replicated-confirmations.ts'
@@ -19,7 +20,9 @@ import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const MODULES = join(repositoryFolder, 'e2e', 'dist', 'compatibility')
-const { fixturesWith } = (await import(join(MODULES, 'archives', 'fixture.js'))) as typeof Fixtures
+const { fixturesWith, readFixtures } = (await import(
+  join(MODULES, 'archives', 'fixture.js')
+)) as typeof Fixtures
 
 // Each test has its own NATS server, and spends most of its time waiting for leases.
 describe('fixtures in NATS', { concurrency: 4 }, () => {
@@ -58,6 +61,17 @@ describe('fixtures in NATS', { concurrency: 4 }, () => {
       using copy = new TempFolder('compatibility')
       fixture.unpack('grown', copy.path)
       await checkGrown(copy.path, natsServer)
+    })
+  }
+
+  for (const fixture of readFixtures().filter(({ parts }) => parts.includes('homes'))) {
+    test(`a node that returns to the homes of ${fixture.name} knows that its logs have moved`, async (t) => {
+      const natsServer = await prepareOrSkip(t, buildNatsServer)
+      if (natsServer === undefined) return
+      const { checkHomes } = (await import(join(MODULES, 'parts', 'homes.js'))) as typeof Homes
+      using copy = new TempFolder('compatibility')
+      fixture.unpack('homes', copy.path)
+      await checkHomes(copy.path, natsServer)
     })
   }
 
@@ -101,7 +115,7 @@ describe('fixtures in NATS', { concurrency: 4 }, () => {
   }
 
   for (const fixture of fixturesWith('drained')) {
-    test(`the stream of a drained node of ${fixture.name} is reported as drained`, async (t) => {
+    test(`the stream of a drained node of ${fixture.name} is deleted without a wait`, async (t) => {
       const natsServer = await prepareOrSkip(t, buildNatsServer)
       if (natsServer === undefined) return
       const { checkDrained } = (await import(

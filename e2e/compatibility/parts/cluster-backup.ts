@@ -114,6 +114,6 @@ export async function assertRestored(nsqd: DaemonProcess): Promise<void> {
     await assertKeyed(nsqd, topic, [DEAD_ID])
   }
   await post(nsqd, '/topic/create?topic=unpartitioned')
-  assert.deepEqual(await settingsOf('unpartitioned'), { max_attempts: 7 })
+  assert.deepEqual(await settingsOf('unpartitioned'), { max_attempts: 7, partitions: 1 })
   await assertSchedules(nsqd)
 }

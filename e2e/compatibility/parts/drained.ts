@@ -5,14 +5,10 @@ import path from 'node:path'
 
 import { NatsCluster, TempFolder, until } from '@tsq/testing'
 
-import { loadStreams, saveStreams } from '../nats-streams.ts'
-import { CLUSTER_WAIT, createChannel, getJson, post, THIS_CHECKOUT } from '../scenario.ts'
+import { loadStreams, saveStreams, untilNoNodeStream } from '../nats-streams.ts'
+import { CLUSTER_WAIT, createChannel, post, THIS_CHECKOUT } from '../scenario.ts'
 import { startNode } from './grown.ts'
 import { finishNext } from './http-consumer.ts'
-
-interface Stats {
-  readonly replication: { readonly adopted: { readonly drained?: boolean }[] }
-}
 
 export async function writeDrained(
   release: string,
@@ -35,11 +31,7 @@ export async function checkDrained(folder: string, natsServer: string): Promise<
   await using nats = await NatsCluster.start(natsServer)
   await loadStreams(nats, path.join(folder, 'streams.json'))
   await using nsqd = await startNode(THIS_CHECKOUT, folder, nats, 2)
-  const adopted = async (): Promise<Stats['replication']['adopted']> =>
-    (await getJson<Stats>(nsqd, '/stats?format=json')).replication.adopted
-  await until('the stream is adopted', async () => (await adopted()).length > 0, CLUSTER_WAIT)
-  assert.deepEqual(
-    (await adopted()).map(({ drained }) => drained),
-    [true],
-  )
+  // The stream of a node that has merely stopped is left alone for longer than this wait.
+  await untilNoNodeStream(nats)
+  assert.doesNotMatch(nsqd.output, /ERROR/)
 }

@@ -10,7 +10,7 @@ import path from 'node:path'
 
 import { type DaemonProcess, NatsCluster, until } from '@tsq/testing'
 
-import { loadStreams, saveStreams, streamsContain } from '../nats-streams.ts'
+import { loadStreams, saveStreams, streamsContain, untilNoNodeStream } from '../nats-streams.ts'
 import { untilLeading } from '../partitions.ts'
 import {
   assertStored,
@@ -65,7 +65,7 @@ export async function assertJobs(nsqd: DaemonProcess, topic: string): Promise<vo
 }
 
 /** A refusal is repeated too, since a node that has just started does not know the others yet. */
-export async function growTopic(nsqd: DaemonProcess, topic: string): Promise<void> {
+async function growTopic(nsqd: DaemonProcess, topic: string): Promise<void> {
   let last = ''
   const isDone = async (): Promise<boolean> =>
     (last = (await nsqd.post(`/topic/grow?topic=${topic}`)).text).includes('"state":"done"')
@@ -118,8 +118,7 @@ export async function checkGrown(folder: string, natsServer: string): Promise<vo
   await post(first, '/pub?topic=grown&id=other', event('other'))
   await assertJobs(first, 'grown')
   await using second = await startNode(THIS_CHECKOUT, folder, nats, 2)
-  await growTopic(first, 'halfway')
+  await untilNoNodeStream(nats)
   await assertJobs(first, 'halfway')
-  await growTopic(second, 'outside')
   await assertJobs(second, 'outside')
 }
