@@ -79,8 +79,9 @@ export class Worker {
 }
 
 export function addSteps(queue: Queue, workload: Workload, log: string): void {
-  const keys = isOrdered(queue.name) ? ['live', 'held'] : ['live']
-  workload.write(log, keys, (id, key) => queue.add({}, { id, key, name: 'step' }))
+  if (isOrdered(queue.name))
+    workload.write(log, ['live', 'held'], (id, key) => queue.add({}, { id, key, name: 'step' }))
+  else workload.write(log, ['live'], (id) => queue.add({}, { id, name: 'step' }))
 }
 
 /** In 0.9.0, a replicated queue without partitions could only declare schedules. */
@@ -116,7 +117,7 @@ export async function checkPending(queue: Queue, log: string): Promise<void> {
   const key = `${log}-held`
   const waiting = isOrdered(queue.name) ? { id: `${key}/1`, key } : { id: `${log}-parent` }
   for (const options of [{ id: `${log}-later` }, waiting]) {
-    const { status } = await queue.add({}, { ...options, name: 'step' })
+    const { status } = await queue.add({}, { ...options, name: 'step', skipIfTaken: true })
     assert.equal(status, 'duplicate', `${options.id} in ${queue.name}`)
   }
   if (storesSchedules(queue)) {
