@@ -1,5 +1,5 @@
 #!/bin/sh
-# Backs up this node and the cluster, and deletes the oldest backups beyond the budget. Run by tsq-backup.timer.
+# Backs up the cluster and this node's local topics, and deletes the oldest backups beyond the budget. Run by tsq-backup.timer.
 set -eu
 . /etc/nsqd/machine.env
 cd /var/backups/tsq

@@ -41,7 +41,7 @@ tests:
         values: 9000+60x60
       - series: nsqd_replication_up{instance="a"}
         values: 1x60
-      - series: nsqd_replication_silent_homes{instance="a",job="nsqd"}
+      - series: nsqd_replication_unmoved{instance="a",job="nsqd"}
         values: 0x20 1x1 0x40
       - series: nsqd_replication_lost_records_total{instance="a"}
         values: 0x60
@@ -113,7 +113,7 @@ tests:
         values: 2x30
       - series: nsqd_replication_without_copy_bytes{job="nsqd",instance="a"}
         values: 2048x30
-      - series: nsqd_replication_silent_homes{job="nsqd",instance="a"}
+      - series: nsqd_replication_unmoved{job="nsqd",instance="a"}
         values: 1x30
       - series: nsqd_partitions_missing{job="nsqd",instance="a",topic="u"}
         values: 1x30
@@ -244,21 +244,21 @@ tests:
         exp_samples:
           - { labels: '{alertname="NsqdCertificateExpired"}', value: 1 }
 
-  - name: a stalled initial sync, and a node that is not adopted
+  - name: a stalled copy, and a move that keeps failing
     interval: 1m
     input_series:
       - series: nsqd_replication_without_copy_bytes{job="nsqd",instance="a"}
         values: 2048x20
-      - series: nsqd_replication_silent_homes{job="nsqd",instance="a"}
+      - series: nsqd_replication_unmoved{job="nsqd",instance="a"}
         values: 1x20
-      - series: nsqd_replication_silent_homes{job="nsqd",instance="b"}
+      - series: nsqd_replication_unmoved{job="nsqd",instance="b"}
         values: 1x20
     promql_expr_test:
       - expr: *firing
         eval_time: 17m
         exp_samples:
           - { labels: '{alertname="NsqdWithoutCopy",instance="a"}', value: 1 }
-          - { labels: '{alertname="NsqdNotTakenOver"}', value: 1 }
+          - { labels: '{alertname="NsqdMoveStuck"}', value: 1 }
 
   - name: losses count for an hour
     interval: 1m

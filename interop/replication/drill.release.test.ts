@@ -23,13 +23,10 @@ async function startCluster(t: TestContext): Promise<UpClusters.UpCluster | unde
   return UpCluster.start(() => ['--nsqd=3', '--replicated'])
 }
 
-test(
-  'tsq drill finds no message missing, and shows that an unpartitioned topic has no order',
-  unpartitioned,
-)
+test('tsq drill finds nothing missing, stored twice or out of order', undivided)
 test('tsq drill finds nothing missing, stored twice or out of order with --partitions', partitioned)
 
-async function unpartitioned(t: TestContext): Promise<void> {
+async function undivided(t: TestContext): Promise<void> {
   await using cluster = await startCluster(t)
   if (cluster === undefined) return
   const data = `--data=${cluster.folder}`
@@ -44,12 +41,11 @@ async function unpartitioned(t: TestContext): Promise<void> {
   const { stdout } = await run(process.execPath, [TSQ, 'drill', data, '--yes', '--messages=30000'])
   t.diagnostic(stdout)
   assert.match(stdout, /^ +all +30,000 +30,000 +[\d,]+ +0$/m)
-  assert.match(stdout, /nsqd-\d delivers the backlog of nsqd-3, \d+ s after the kill/)
   assert.match(stdout, /^missing 0: /m)
-  assert.match(stdout, /^stored twice [\d,]+: /m)
-  assert.match(stdout, /^out of order [1-9][\d,]*: /m)
+  assert.match(stdout, /^stored twice 0: /m)
+  assert.match(stdout, /^out of order 0: /m)
   assert.doesNotMatch(stdout, /cleanup failed/)
-  assert.equal((await cluster.daemon('nsqd-3')).restarts, 1)
+  assert.equal((await cluster.daemon(/(nsqd-\d) leads/.exec(stdout)![1]!)).restarts, 1)
 }
 
 async function partitioned(t: TestContext): Promise<void> {
@@ -58,11 +54,11 @@ async function partitioned(t: TestContext): Promise<void> {
   const flags = [`--data=${cluster.folder}`, '--yes', '--messages=10000', '--partitions=6']
   const { stdout } = await run(process.execPath, [TSQ, 'drill', ...flags])
   t.diagnostic(stdout)
-  assert.match(stdout, /nsqd-3 leads [1-6] of 6 partitions/)
+  assert.match(stdout, /nsqd-\d leads [2-6] of 6 partitions/)
   assert.match(stdout, /^ +all +10,000 +10,000 +[\d,]+ +0$/m)
   assert.match(stdout, /^missing 0: .*\n(.*\n)?stored twice 0: .*\nout of order 0: /m)
   assert.doesNotMatch(stdout, /cleanup failed/)
-  assert.equal((await cluster.daemon('nsqd-3')).restarts, 1)
+  assert.equal((await cluster.daemon(/(nsqd-\d) leads/.exec(stdout)![1]!)).restarts, 1)
 }
 
 test('tsq up says where nats-server comes from', () => {

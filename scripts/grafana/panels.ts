@@ -485,26 +485,16 @@ export const ROWS: readonly Row[] = [
       },
       {
         id: 50,
-        title: 'Replica stream size',
+        title: 'Size in NATS',
         unit: 'bytes',
         series: { '{{instance}}': `sum by (instance) (nsqd_replication_home_bytes{${NODE}})` },
       },
       {
         id: 51,
-        title: 'Failed nodes',
+        title: 'Failed moves',
+        description: 'Topics and streams that cannot move to their leader. `tsq status` says why.',
         unit: 'none',
-        series: {
-          'not taken over, says {{instance}}': `sum by (instance) (nsqd_replication_silent_homes{${NODE}})`,
-          'taken over by {{instance}}': `sum by (instance) (nsqd_replication_adoptions_total{${NODE}})`,
-        },
-      },
-      {
-        id: 52,
-        title: 'Adopted messages',
-        unit: 'short',
-        series: {
-          'left to {{instance}}': `sum by (instance) (nsqd_replication_adopted_depth{${NODE}})`,
-        },
+        series: { '{{instance}}': `sum by (instance) (nsqd_replication_unmoved{${NODE}})` },
       },
       {
         id: 56,

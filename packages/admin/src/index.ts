@@ -26,9 +26,9 @@ export { queueFindings } from './findings/queues.ts'
 export { replicationFindings } from './findings/replication.ts'
 export { reportOf } from './findings/report.ts'
 export type { NodeReport, RequestTimes } from './findings/report.ts'
-export { partitionsOf, STANDBY_LAG_MS } from './findings/topics.ts'
+export { isUndivided, partitionsOf, STANDBY_LAG_MS } from './findings/topics.ts'
 export { departedWarnings, departureAges } from './api/departed.ts'
-export { missedNodes } from './api/missed-nodes.ts'
+export { missedNodes, withoutDrained } from './api/missed-nodes.ts'
 export { summaryOf, totalsOf } from './api/operations/stats.ts'
 export type { SurveyResult } from './survey.ts'
 export { clusterStatus } from './status.ts'
@@ -36,7 +36,6 @@ export type { ClusterStatus } from './status.ts'
 export { countersIn, statsIn } from './responses/stats/index.ts'
 export type {
   AbsentNode,
-  AdoptedStream,
   ChannelSnapshot,
   GossipView,
   LatencySnapshot,

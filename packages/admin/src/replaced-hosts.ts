@@ -17,15 +17,18 @@ export function withoutHosts(report: NodeReport, hosts: readonly string[]): Node
     ...(gossip && {
       gossip: { ...gossip, absent: gossip.absent.filter(({ node }) => stays(node)) },
     }),
-    ...(diagnosis && {
+    ...(replication && {
       replication: {
         ...replication,
-        diagnosis: {
-          ...diagnosis,
-          servers: diagnosis.servers.filter(({ address }) => stays(address)),
-          routes: diagnosis.routes.filter(({ from, to }) => stays(from) && stays(to)),
-          nodes: diagnosis.nodes.filter(({ node }) => stays(node)),
-        },
+        absent_peers: replication.absent_peers?.filter(({ address }) => stays(address)) ?? [],
+        ...(diagnosis && {
+          diagnosis: {
+            ...diagnosis,
+            servers: diagnosis.servers.filter(({ address }) => stays(address)),
+            routes: diagnosis.routes.filter(({ from, to }) => stays(from) && stays(to)),
+            nodes: diagnosis.nodes.filter(({ node }) => stays(node)),
+          },
+        }),
       },
     }),
   }

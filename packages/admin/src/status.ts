@@ -2,7 +2,7 @@
 
 import { advertisedPortFindings } from './advertised-ports.ts'
 import type { Servers } from './api/arguments.ts'
-import { missedNodes, withoutDrained } from './api/missed-nodes.ts'
+import { absentPeers, AWAITED_MS, missedNodes, withoutDrained } from './api/missed-nodes.ts'
 import { summaryOf, totalsOf } from './api/operations/stats.ts'
 import type { NodeFailure, TopicSummary } from './api/types.ts'
 import { duplicateSchedules } from './duplicate-schedules.ts'
@@ -256,30 +256,34 @@ class Reports {
         ...(gossip?.absent.filter(({ state }) => state === 'dead').map(({ node }) => node) ?? []),
       ]
     })
-    return [...new Set([...named, ...this.#withoutStream])]
+    const ages = absentPeers(this.#reports.map(({ replication }) => replication))
+    const awaited = ages.keys().filter((node) => ages.get(node)! < AWAITED_MS)
+    return [...new Set([...named, ...awaited, ...this.#longAbsent])]
       .filter((node) => !this.#isAsked(node))
       .toSorted()
   }
 
   /**
-   * Nodes that only the adopter of their deleted stream remembers, as after a restart of discovery. Such a node may have been
+   * Nodes that only the other nodes remember, as after a restart of discovery. Such a node may have been
    * retired, so it counts only while a NATS server is missing too.
    */
-  get #withoutStream(): string[] {
+  get #longAbsent(): string[] {
     if (missingServers(this.#reports).length === 0) return []
     const snapshots = this.#reports.map(({ replication }) => replication)
     const known = new Set([...this.#departed, ...missedNodes(snapshots).map(({ node }) => node)])
-    return snapshots
-      .flatMap((snapshot) => (snapshot ? withoutDrained(snapshot).adopted : []))
-      .map(({ from }) => from)
-      .filter((node) => !known.has(node))
+    const taken = snapshots.flatMap((snapshot) =>
+      snapshot ? withoutDrained(snapshot).adopted : [],
+    )
+    return [...absentPeers(snapshots).keys(), ...taken.map(({ from }) => from)].filter(
+      (node) => !known.has(node),
+    )
   }
 
   #isAsked(address: string): boolean {
     return this.#nodes.has(address) || this.#survey.failed.some(({ node }) => node === address)
   }
 
-  /** Nodes that own a replica stream and have not been missed yet. nsqlookupd forgets a node as soon as it stops. */
+  /** The nodes that the others know, and have not missed yet. nsqlookupd forgets a node as soon as it stops. */
   get unaskedPeers(): string[] {
     const absent = this.#absent
     return missedNodes(this.#reports.map(({ replication }) => replication))

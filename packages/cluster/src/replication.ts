@@ -551,6 +551,9 @@ export class Replication implements ReplicationView {
     return {
       address: node.identity().http,
       peers: this.#peers,
+      absentPeers: this.coordinator?.absences.all ?? [],
+      olderPeers: this.coordinator?.peers.lacking('homes') ?? [],
+      ownStreamBytes: this.#own.term?.bytes,
       isStandingDown: this.coordinator?.departure.isStandingDown === true,
       shards: this.coordinator?.shards.servedTerms ?? [],
       shardError: this.coordinator?.shards.failure,

@@ -94,13 +94,15 @@ export interface TopicSummaries {
 export interface TopicDetail {
   readonly topic: TopicSummary
   readonly channels: readonly ChannelSummary[]
-  /** Empty unless the topic is partitioned. */
+  /** Empty for a local topic. */
   readonly partitions: readonly Partition[]
   readonly sampled_at: number
 }
 
 export interface Partition {
   readonly partition: number
+  /** Set if it only has earlier messages, and takes no publishes. */
+  readonly retired?: true
   /** `broadcast_address:http_port`; null while no node serves it. */
   readonly leader: string | null
   /** Waiting messages, counted once per channel; null unless the leader responded. */

@@ -185,7 +185,7 @@ export const commands: readonly CommandEntry[] = [
     row('tsq cluster install', 'install the machines over SSH, one at a time', overSsh('install')),
     row('tsq cluster restart', 'restart the machines over SSH, one at a time', overSsh('restart')),
     row('tsq cluster take-over', 'turn a running fleet of NSQ into a cluster', overSsh('takeOver')),
-    row('tsq cluster grow', 'move existing queues and topics into partitions', grow('grow')),
+    row('tsq cluster grow', 'wait until topics have moved to their leaders', grow('grow')),
     row('tsq cluster add', 'add a machine', cluster('add')),
     row('tsq cluster remove', 'remove an added machine', cluster('remove')),
     row('tsq cluster replace', 'replace a lost machine', cluster('replace')),

@@ -9,6 +9,7 @@ import { REQUIRED } from '@tsq/admin/queue-settings'
 import { Admin, EventBus, Producer, ProducerPool, Queue } from '../src/index.ts'
 import { expectFailure, fileWith, start } from './apply/support.ts'
 import type { World } from './matrix/world.ts'
+import { NatsWorld } from './matrix/nats-world.ts'
 import { startNsqd, tsq } from './support/tsq.ts'
 
 async function levelsIn(world: World) {
@@ -79,8 +80,8 @@ test('a topology file raises the topics that it owns, and leaves a chosen level 
   await expectFailure(world, `apply ${replicated}`, /replicated needs nsqd with --replicate-to/)
 })
 
-test('partitions that could reorder a backlog need consent before they are set', async (t) => {
-  const world = await start(t, 'replicated')
+test('during an upgrade, partitions that could reorder a backlog need consent', async (t) => {
+  const world = await NatsWorld.start(t, 'replicated', true)
   await world.must('topic set t order_by=json:/key partitions=0')
   await world.must('channel create t c')
   await world.http(world.first, 'POST', '/pub?topic=t', '{"key":1}')

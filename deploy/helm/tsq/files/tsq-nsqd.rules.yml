@@ -255,24 +255,24 @@ groups:
         annotations:
           summary: >-
             {{ $value | humanize1024 }}B of messages are only on the disk of nsqd {{ $labels.instance }}, and their
-            initial sync has stalled
-          next: Keep that node running, and read its log.
-          finding: INITIAL_SYNC
-          runbook_url: docs/guides/run/troubleshooting.md#nats-has-lost-data
+            move to a leader has stalled
+          next: Keep that node running, and remove the cause that `tsq status` names.
+          finding: MOVING
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
 
-      - alert: NsqdNotTakenOver
+      - alert: NsqdMoveStuck
         expr: >-
-          max by (job) (nsqd_replication_silent_homes) > 0
+          max by (job) (nsqd_replication_unmoved) > 0
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull"}
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: no nsqd adopts the messages of a failed one
-          next: Start the failed node, or free disk space on another.
-          finding: NOT_ADOPTED
+          summary: some messages cannot move to the leader of their topic
+          next: Remove the cause that `tsq status` names.
+          finding: MOVING
           runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
 
-      # ---- Partitions ----
+      # ---- Leaders and partitions ----
       #
       # These alerts have the label `topic` while at most three topics are affected. A larger outage raises one without it.
 
@@ -354,8 +354,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: >-
-            there is no leader for {{ $value }} of the partitions of {{ with $labels.topic }}{{ . }}{{ else }}several topics{{ end }},
-            which take no publishes and deliver nothing
+            a leader is missing for {{ with $labels.topic }}{{ . }}{{ else }}several topics{{ end }},
+            so publishes and deliveries have stopped there
           next: Check NATS, and that some node is neither draining nor out of disk space.
           finding: NO_LEADER
           runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
@@ -369,8 +369,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: >-
-            there is no progress in {{ $value }} of the partitions of {{ with $labels.topic }}{{ . }}{{ else }}several topics{{ end }}
-            that have a leader
+            there is no progress in {{ with $labels.topic }}{{ . }}{{ else }}several topics{{ end }},
+            although there is a leader
           next: Check the connections to NATS of the nodes that `tsq status` names.
           finding: PARTITION_STALLED
           runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered

@@ -51,7 +51,10 @@ export async function discover(
   for (const { node, kind, message } of isReplicated ? survey.failed : []) {
     if (kind === 'nsqlookupd') warnings.push(`skipped nsqlookupd ${node}: ${message}`)
   }
-  const missed = missedNodes(answers.map(({ value }) => value.replication)).filter(
+  const reports = answers.map(({ value }) => value.replication)
+  const mayBeLocal =
+    copies.length > 0 ? !isReplicated : reports.some((one) => one?.replicated_topics !== undefined)
+  const missed = missedNodes(reports, mayBeLocal).filter(
     ({ node }) => !failed.some((one) => one.node === node),
   )
   const hasCrashed = valuesOf(answers).some(
@@ -80,7 +83,7 @@ export async function discover(
   await refuseOlderNodes(api, addresses)
   const unlisted = wanted.filter(({ value }) => value.found?.unlisted).map(({ source }) => source)
   const replicated = answers.filter(({ value }) => value.replication).map(({ source }) => source)
-  const members = membersIn(answers.map(({ value }) => value.replication))
+  const members = membersIn(reports)
   const fleet = { asked, replicated, members, failed: survey.failed.map(({ node }) => node) }
   const discovered = {
     addresses,

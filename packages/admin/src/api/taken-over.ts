@@ -1,5 +1,5 @@
-// A failed machine stays in nsqlookupd's list for minutes, and its replica stream waits for adoption.
-// Neither matters to a partitioned topic once the other nodes serve all of it.
+// A failed machine stays in nsqlookupd's list for minutes.
+// That does not matter to a replicated topic once the other nodes serve all of it.
 // See docs/dev/calls-across-nodes.md#any-node-answers-for-the-cluster.
 
 import { SourceError } from '../http/upstream-error.ts'
@@ -14,8 +14,8 @@ import { type Discovered, statsParams } from './transport.ts'
 export function membersIn(reports: readonly (ReplicationSnapshot | undefined)[]): string[] {
   return reports
     .filter((report) => report !== undefined)
-    .flatMap(({ peers = [], silent, adopted }) => [
-      ...peers.map(({ address }) => address),
+    .flatMap(({ peers = [], absent_peers: absent = [], silent, adopted }) => [
+      ...[...peers, ...absent].map(({ address }) => address),
       ...[...silent, ...adopted].map(({ from }) => from),
     ])
 }

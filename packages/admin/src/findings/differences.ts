@@ -41,7 +41,7 @@ export interface PartlyReplicated {
 }
 
 /**
- * Leaves out dead letters and records, which a node with `--replicate-to` replicates even for a local
+ * Leaves out dead letters and records, which a node of 0.9.0 replicates even for a local
  * topic. A node that knows a topic to be partitioned refuses to store it locally, so it is left out too.
  */
 export function partlyReplicatedTopics(nodes: readonly NodeReport[]): PartlyReplicated[] {
@@ -123,9 +123,10 @@ function channelFindings(
 ): TopicFinding[] {
   if (topic.endsWith('#ephemeral')) return []
   // A node without channels holds its messages back for the first one, which the stalls report.
-  // A partition has the channels of the catalog, whichever node leads it.
+  // A leader has the channels of all nodes, and `MOVING` names those that this changes.
   const copies = all
-    .filter(({ report }) => report.partitions === undefined && report.channels.length > 0)
+    .filter(({ report }) => report.partitions === undefined && report.replicated !== true)
+    .filter(({ report }) => report.channels.length > 0)
     .map((copy) => ({ ...copy, names: new Set(copy.report.channels.map(({ name }) => name)) }))
   const channels = new Set(copies.flatMap(({ names }) => [...names]))
   return [...channels].flatMap((channel): TopicFinding[] => {
@@ -142,7 +143,7 @@ function channelFindings(
     const found = finding('CHANNEL_MISSING', {
       level: isLosing ? 'warning' : 'notice',
       cause: `${nameOf(target)} is missing on ${listed(addressesOf(lacking))}, so it does not get the messages that are published there. It exists on ${listed(addressesOf(having))}.`,
-      advice: having.some(({ report }) => report.replicated === true) ? 'replicated' : 'create',
+      advice: 'create',
       ...targetOf(target),
       link: linkOf(target),
     })
@@ -150,10 +151,10 @@ function channelFindings(
   })
 }
 
-/** Whether the node has been told that the channel belongs to other hosts. That of a replicated topic cannot stay there. */
+/** Whether the node has been told that the channel belongs to other hosts. */
 function isForeignTo({ node, report }: Copy, channel: string): boolean {
   const name = `${report.topic_name}/${channel}`
-  return report.replicated !== true && node.node?.foreign_channels?.includes(name) === true
+  return node.node?.foreign_channels?.includes(name) === true
 }
 
 /**

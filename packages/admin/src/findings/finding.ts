@@ -120,6 +120,12 @@ export function listed(names: readonly string[]): string {
   return [shown.slice(0, -1).join(', '), shown.at(-1)].filter(Boolean).join(' and ')
 }
 
+/** `topic a`, or `topics a and b` */
+export function topicsText(names: readonly string[]): string {
+  const all = [...new Set(names)].toSorted()
+  return `${all.length === 1 ? 'topic' : 'topics'} ${listed(all)}`
+}
+
 export function countText(count: number): string {
   return count.toLocaleString('en-US')
 }

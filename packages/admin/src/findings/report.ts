@@ -21,7 +21,6 @@ type TopicFields = Pick<
   | 'deleted_early'
   | 'restoring'
   | 'missing_partitions'
-  | 'needs_partitions'
   | 'former_settings'
   | 'paused'
   | 'depth'
@@ -104,7 +103,6 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
     ...(restoring === true && { restoring }),
     ...(topic.former_settings && { former_settings: topic.former_settings }),
     ...(missing !== undefined && { missing_partitions: missing }),
-    ...(topic.needs_partitions === true && { needs_partitions: true }),
     ...(topic.durability_gap !== undefined && { durability_gap: topic.durability_gap }),
   }
 }

@@ -91,7 +91,7 @@ export const DISK_ADVICE = {
 } as const
 
 const USE_TLS = 'That node requires TLS. Turn it on in the client.'
-const RESOLVE_NATS = 'If it continues, resolve the findings about NATS and partitions.'
+const RESOLVE_NATS = 'If it continues, resolve the findings about NATS and leaders.'
 const CHECK_HANDLERS =
   'Check their handlers, or raise their message timeout (max_run_time, if they renew it). Restart one that hangs.'
 const BACKOFF =
@@ -338,13 +338,14 @@ export const FINDINGS = {
     advice: { start: 'Start it again. If it is gone for good: tsq forget {node}' },
   },
   NODE_ABSENT: {
-    levels: ['warning'],
+    levels: ['warning', 'notice', 'done'],
     entry: DELIVERING,
     advice: {
       dead: 'Restart or replace it.',
       unconfirmed: 'Check that it is running, and that {witnesses} can reach it.',
-      silent: 'Restart {node}, or wait for that.',
+      silent: 'Restart or replace {node}.',
       running: '{node} is running. If this lasts, check its connection to NATS.',
+      ...NONE,
     },
   },
 
@@ -572,8 +573,6 @@ export const FINDINGS = {
     advice: {
       create:
         'If its consumers read from all nodes: tsq channel create {target}. If you have deleted it while a node was down, repeat that deletion instead. If it belongs to one host, as for an archiver or a canary: tsq channel set {target} alert_after=never',
-      replicated:
-        'A channel of a replicated topic cannot stay on one host, because the node that adopts the backlog gets the channel too. Give it consumers on all nodes, and run: tsq channel create {target}. If nobody needs it, delete it on all nodes instead.',
     },
   },
   SETTINGS_DIFFER: {
@@ -686,12 +685,6 @@ export const FINDINGS = {
         'Upgrade to {version} or later, one server at a time, each once "tsq ok-to-stop" succeeds.',
     },
   },
-  INITIAL_SYNC: {
-    levels: ['notice'],
-    entry: NATS_LOSS,
-    alerts: ['NsqdWithoutCopy'],
-    advice: { keep: 'They {when}; keep {node} until that is done.' },
-  },
   COPIES_LOST: {
     levels: ['notice'],
     entry: NATS_LOSS,
@@ -726,21 +719,18 @@ export const FINDINGS = {
       keep: 'Keep the disk of {node}, and check the disks of NATS. The stream stays until you delete it.',
     },
   },
-  ADOPTION: {
-    levels: ['warning', 'notice', 'done'],
+  MOVING: {
+    levels: ['notice', 'warning', 'error'],
     entry: DELIVERING,
+    alerts: ['NsqdMoveStuck', 'NsqdWithoutCopy'],
     advice: {
-      reading: 'Delivery begins at 100%.',
-      delivering: 'Keep consumers connected to {adopter}.',
-      over: 'No action is needed; {node} can rejoin at any time, even with an empty disk.',
+      upgrade:
+        'Upgrade {nodes}, one at a time, each once "tsq ok-to-stop" succeeds. The topics then move by themselves.',
+      cause: 'Remove that cause. The nodes try again by themselves.',
+      stream: 'Start {node}, or remove that obstacle on another node.',
+      keep: 'Keep {node} running until they have moved, which they do by themselves.',
       ...NONE,
     },
-  },
-  NOT_ADOPTED: {
-    levels: ['error'],
-    entry: DELIVERING,
-    alerts: ['NsqdNotTakenOver'],
-    advice: { wait: 'They wait until one can, or until {node} is back.' },
   },
 
   // ---- Machines that half work ----
@@ -872,20 +862,14 @@ export const FINDINGS = {
     alerts: ['NsqdRestoreUnfinished'],
     advice: { repeat: 'If "tsq restore" is no longer running, run the same command again.' },
   },
-  NOT_PARTITIONED: {
-    levels: ['notice'],
-    entry: DIFFERENCES,
-    advice: {
-      grow: 'Run "tsq cluster grow", which keeps the messages, their ids and their order.',
-    },
-  },
   PARTITIONS_MISSING: {
     levels: ['error'],
     entry: NATS_LOSS,
     alerts: ['NsqdPartitionsMissing'],
     advice: {
-      replicate: 'Restart nsqd with the --replicate-to that it had. The partitions are in NATS.',
-      restore: 'If NATS is reachable, restore the topic from a backup, or partition it again.',
+      replicate: 'Restart nsqd with the --replicate-to that it had. The topic is in NATS.',
+      restore:
+        'If NATS is reachable, restore the topic from a backup, or set its partitions again.',
     },
   },
 } as const satisfies Readonly<Record<string, Declaration>>

@@ -2,7 +2,15 @@
 
 import type { PartitionSummary } from '../api/types.ts'
 import { mergePartitions, partitionSummaries } from '../stats/partitions.ts'
-import { finding, type Finding, limited, listed, topicLink, waitText } from './finding.ts'
+import {
+  finding,
+  type Finding,
+  limited,
+  listed,
+  topicLink,
+  topicsText,
+  waitText,
+} from './finding.ts'
 import { Expectations } from './flow/expectations.ts'
 import { recreatedFinding } from './recreated.ts'
 import type { NodeReport, TopicReport } from './report.ts'
@@ -13,7 +21,7 @@ const LEADER_UNSEEN_MS = 5_000
 /** A new leader needs a few seconds to find a standby. */
 export const STANDBY_LAG_MS = 10_000
 
-/** Empty unless the topic is partitioned. */
+/** Empty unless the topic has a leader, or has had one. */
 export function partitionsOf(nodes: readonly NodeReport[], topic: string): PartitionSummary[] {
   // Of equal reports the last one counts, and a node without a quorum may not know that it has been deposed.
   const ordered = nodes.toSorted((a, b) => Number(lacksQuorum(b)) - Number(lacksQuorum(a)))
@@ -38,16 +46,17 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
     ({ replication }) => replication?.state === 'no quorum' || replication?.state === 'full',
   )
   const restoring = namesWith('restoring')
-  const running = isNatsDown ? [] : partitioned.filter((topic) => !restoring.includes(topic))
+  const layouts = partitioned.map((topic) => [topic, partitionsOf(nodes, topic)] as const)
+  const running = isNatsDown ? [] : layouts.filter(([topic]) => !restoring.includes(topic))
   return [
-    partitioned.flatMap((topic) =>
-      partitionFindings(topic, partitionsOf(nodes, topic), expectations),
-    ),
-    running.flatMap((topic) => stallFindings(nodes, topic)),
-    partitioned.flatMap((topic) => handoverFindings(nodes, topic)),
+    leaderlessFindings(new Map(layouts.filter(([, all]) => isUndivided(all)))),
+    layouts
+      .filter(([, all]) => !isUndivided(all))
+      .flatMap(([topic, all]) => partitionFindings(topic, all, expectations)),
+    stallFindings(nodes, new Map(running)),
+    nodes.flatMap(handoverFindings),
     standbyFindings(nodes),
     resizeFindings(reports),
-    nodes.length > 1 ? unpartitionedFindings(reports, partitioned) : [],
     restoring.map(restoreFinding),
     namesWith('missing_partitions').map((topic) => missingFinding(nodes, topic)),
     namesWith('durability_gap').flatMap((topic) => gapFindings(nodes, topic)),
@@ -56,30 +65,32 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
   ].flatMap((findings) => limited(findings))
 }
 
-function isQueue({ channels, setting_hashes: hashes = [] }: TopicReport): boolean {
-  return (
-    channels.some(({ isDeclared }) => isDeclared) &&
-    hashes.some((one) => one.startsWith('track_ids='))
-  )
+/** Whether a topic has one partition. Retired ones only hold its earlier logs. */
+export function isUndivided(
+  partitions: readonly { readonly retired?: boolean | undefined }[],
+): boolean {
+  return partitions.filter(({ retired }) => retired !== true).length === 1
 }
 
-/** Names the queues and topics whose ids or order need partitions, as after growing from one node or an upgrade. */
-function unpartitionedFindings(
-  reports: readonly TopicReport[],
-  partitioned: readonly string[],
-): Finding[] {
-  const lacking = reports.filter(
-    (one) =>
-      one.replicated === true && !one.missing_partitions && (isQueue(one) || one.needs_partitions),
+function linkTo(topics: readonly string[]): string {
+  return new Set(topics).size === 1 ? topicLink(topics[0]!) : '/topics'
+}
+
+/** One finding for all topics with one partition, since a node that fails may have led hundreds. */
+function leaderlessFindings(undivided: ReadonlyMap<string, PartitionSummary[]>): Finding[] {
+  const lacking = [...undivided].flatMap(([topic, all]) =>
+    all.filter(({ leader }) => leader === null).map((summary) => ({ topic, summary })),
   )
-  const kinds = new Map(lacking.map((one) => [one.topic_name, isQueue(one) ? 'queue' : 'topic']))
-  for (const name of partitioned) kinds.delete(name)
-  return Array.from(kinds, ([topic, kind]) =>
-    finding('NOT_PARTITIONED', {
-      cause: `${kind} ${topic} is not partitioned, so its ids and order hold on each node only`,
-      advice: 'grow',
-      link: topicLink(topic),
-    }),
+  return Array.from(
+    Map.groupBy(lacking, ({ summary }) => summary.retired === true),
+    ([isRetired, some]) => {
+      const topics = some.map(({ topic }) => topic)
+      const stale = staleText(some.map(({ summary }) => summary))
+      const cause = isRetired
+        ? `there is no leader for some earlier messages of ${topicsText(topics)}, which are not delivered${stale}`
+        : `there is no leader for ${topicsText(topics)}: no publishes are taken, and nothing is delivered${stale}`
+      return finding('NO_LEADER', { cause, advice: 'wait', link: linkTo(topics) })
+    },
   )
 }
 
@@ -122,37 +133,53 @@ export function partitionFindings(
 }
 
 function withoutLeader(partitions: readonly PartitionSummary[]): string {
-  const effect = 'it takes no publishes and delivers nothing'
+  return `it takes no publishes and delivers nothing${staleText(partitions)}`
+}
+
+function staleText(partitions: readonly PartitionSummary[]): string {
   const known = partitions.flatMap(({ lastKnown }) => lastKnown?.depth ?? [])
-  if (known.length === 0) return effect
+  if (known.length === 0) return ''
   const total = known.reduce((sum, depth) => sum + depth)
-  return `${effect}; depths include its last known backlog of ${total}, which is stale`
+  return `; depths include the last known backlog of ${total}, which is stale`
 }
 
 /** Partitions that have a leader, and yet do not work for some node. A fault in one direction of a connection looks like this. */
-function stallFindings(nodes: readonly NodeReport[], topic: string): Finding[] {
-  const leaders = new Map(partitionsOf(nodes, topic).map((one) => [one.partition, one.leader]))
+function stallFindings(
+  nodes: readonly NodeReport[],
+  layouts: ReadonlyMap<string, PartitionSummary[]>,
+): Finding[] {
   // NO_QUORUM says it once for all the partitions of such a node.
-  return nodes
+  const stalls = nodes
     .filter((node) => !lacksQuorum(node))
     .flatMap(({ address, topics, upMs }) =>
-      (topics.get(topic)?.partitions ?? []).flatMap((one): Finding[] => {
-        const leader = leaders.get(one.partition)
-        const unseenMs = one.leader === null ? (one.last_known_age_ms ?? upMs) : 0
-        const ms = one.stalled_ms ?? (unseenMs > LEADER_UNSEEN_MS ? unseenMs : undefined)
-        if (!leader || ms === undefined) return []
-        const reason = one.stalled_because ?? `it does not hear from the leader ${leader}`
-        return [
-          finding('PARTITION_STALLED', {
-            cause: `partition ${one.partition} of ${topic} has been stalled on ${address} for ${waitText(ms)}: ${reason}`,
-            advice: isLeaderAtFault(nodes, address, leader) ? 'leader' : 'either',
-            node: address,
-            leader,
-            link: topicLink(topic),
-          }),
-        ]
-      }),
+      [...layouts].flatMap(([topic, all]) =>
+        (topics.get(topic)?.partitions ?? []).flatMap((one) => {
+          const leader = all.find(({ partition }) => partition === one.partition)?.leader
+          const unseenMs = one.leader === null ? (one.last_known_age_ms ?? upMs) : 0
+          const ms = one.stalled_ms ?? (unseenMs > LEADER_UNSEEN_MS ? unseenMs : undefined)
+          if (!leader || ms === undefined) return []
+          const reason = one.stalled_because ?? `it does not hear from the leader ${leader}`
+          const name = isUndivided(all) ? undefined : `partition ${one.partition} of ${topic}`
+          return [{ address, topic, name, leader, ms, reason }]
+        }),
+      ),
     )
+  const groups = Map.groupBy(stalls, (one) =>
+    [one.address, one.leader, one.name, one.reason].join(),
+  )
+  return Array.from(groups.values(), (some) => {
+    const { address, leader, reason } = some[0]!
+    const topics = some.map(({ topic }) => topic)
+    const name = some[0]!.name ?? topicsText(topics)
+    const verb = new Set(topics).size === 1 ? 'has' : 'have'
+    return finding('PARTITION_STALLED', {
+      cause: `${name} ${verb} been stalled on ${address} for ${waitText(Math.max(...some.map(({ ms }) => ms)))}: ${reason}`,
+      advice: isLeaderAtFault(nodes, address, leader) ? 'leader' : 'either',
+      node: address,
+      leader,
+      link: linkTo(topics),
+    })
+  })
 }
 
 /** The leader is to blame only by its own account. */
@@ -160,18 +187,22 @@ function isLeaderAtFault(nodes: readonly NodeReport[], address: string, leader: 
   return address === leader || nodes.some((node) => node.address === leader && lacksQuorum(node))
 }
 
-function handoverFindings(nodes: readonly NodeReport[], topic: string): Finding[] {
-  return nodes.flatMap(({ address, topics }): Finding[] => {
-    const moving = topics.get(topic)?.partitions?.filter((one) => one.handing_over) ?? []
-    if (moving.length === 0) return []
-    return [
-      finding('HANDOVER', {
-        cause: `${address} is handing over partition ${listed(moving.map((one) => String(one.partition)))} of ${topic}, and holds its deliveries back`,
-        advice: 'wait',
-        link: topicLink(topic),
-      }),
-    ]
+/** One for each node. */
+function handoverFindings({ address, topics }: NodeReport): Finding[] {
+  const moving = [...topics.values()].flatMap(({ topic_name: topic, partitions = [] }) => {
+    const numbers = partitions.filter((one) => one.handing_over).map((one) => `${one.partition}`)
+    if (numbers.length === 0) return []
+    const part = isUndivided(partitions) ? 'topic' : `partition ${listed(numbers)} of`
+    return [{ topic, name: `${part} ${topic}` }]
   })
+  if (moving.length === 0) return []
+  return [
+    finding('HANDOVER', {
+      cause: `${address} is handing over ${listed(moving.map(({ name }) => name))}, and holds its deliveries back`,
+      advice: 'wait',
+      link: linkTo(moving.map(({ topic }) => topic)),
+    }),
+  ]
 }
 
 /** One for each shard, since its topics share the standby. */

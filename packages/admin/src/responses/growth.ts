@@ -1,4 +1,4 @@
-// nsqd's response about moving a topic's logs into partitions.
+// nsqd's response about moving a topic's logs to its leader.
 
 import { choice, essential, exactText, integer, list, object, text } from './fields.ts'
 
@@ -14,11 +14,11 @@ export const GROWTH = object(
     state: essential(
       choice(
         ['needed', 'copying', 'done'],
-        '`done` once the topic is partitioned and no node has messages outside the partitions. Only a dry run says `needed`.',
+        '`done` once the topic has its leader, and no node has messages of it in a log of its own. Only a dry run says `needed`.',
       ),
     ),
-    partitions: integer('The partition count now; 0 while the topic is not partitioned.'),
-    logs: list(LOG, 'The logs that are outside the partitions.'),
+    partitions: integer('The partition count now; 0 while the topic has no leader.'),
+    logs: list(LOG, 'The logs that have not moved yet.'),
     problems: list(text(), 'In a dry run: the reasons for which the request would be refused.'),
     warnings: list(text(), 'How the result differs from the request.'),
   },

@@ -65,7 +65,7 @@ export const RECEIVED = object(
     ),
     results: results('With `finish`: the outcome of each token, in the order given.'),
     scope: text(
-      '`node` if this node is replicated and the topic is not partitioned, so other nodes may have more.',
+      '`node` if this node is replicated and the topic has no leader, so other nodes may have more.',
     ),
   },
 )

@@ -87,6 +87,11 @@ const YEAR_MS = 365 * 86_400_000
 
 const REPORTS: [AdviceId, before: object, after: object][] = [
   ['NATS_NOT_SYNCING.sync', nats({ synced: false }), nats({})],
+  [
+    'NO_QUORUM.third',
+    replicating({ state: 'connecting', error: 'no suitable peers for placement: catalog' }),
+    replicating({}),
+  ],
   ['NATS_TOO_OLD.upgrade', nats({ required_version: '3' }), nats({ version: '3' })],
   [
     'NATS_ALMOST_FULL.room',
@@ -160,24 +165,6 @@ for (const mistake of [undefined, false]) {
     })
   })
 }
-
-const hostOf = (names: string[], i: number) => {
-  const topic = { replicated: true, channels: names.map((name) => ({ channel_name: name })) }
-  return report(`n${i}`, { ...replicating({}), topics: [{ topic_name: 't', ...topic }] })
-}
-
-testAdvice('CHANNEL_MISSING.replicated', async (follow) => {
-  const channels = [['billing', 'archive'], ['billing']]
-  await follow(
-    () => clusterFindings(channels.map(hostOf), []),
-    ({ next, commands }) => {
-      // A setting goes to the catalog, which would create the channel on all nodes, with nothing to watch its backlog.
-      assert.doesNotMatch(next, /alert_after/)
-      assert.deepEqual(commands, ['channel create t archive'])
-      channels[1]!.push('archive')
-    },
-  )
-})
 
 // Only nodes without remote delivery have this finding.
 const leaderOf = (count: number, partition: number) => {

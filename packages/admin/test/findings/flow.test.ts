@@ -43,14 +43,19 @@ test('many notices are summed up, and do not displace an error', () => {
   )
 })
 
-test('no command is suggested for a pointer that partitioning has fixed', () => {
+test('a pointer that several partitions have fixed changes with the count', () => {
   for (const [setting, expected] of [
-    ['order_by', /new topic with order_by=json:.K$/],
-    ['dedupe_by', /new topic with dedupe_by=json:.K$/],
+    ['order_by', /partitions=1 order_by=json:.K$/],
+    ['dedupe_by', /partitions=1 dedupe_by=json:.K$/],
     ['fair_by', /tsq topic set t fair_by=json:.K$/],
   ] as const) {
     const [finding] = findingsOf({
-      topics: [{ topic_name: 't', partitions: [{ partition: 0, leader: 'n0', depth: 0 }] }],
+      topics: [
+        {
+          topic_name: 't',
+          partitions: [0, 1].map((partition) => ({ partition, leader: 'n0', depth: 0 })),
+        },
+      ],
       flow: [{ topic_name: 't', unmatched_pointers: [{ setting, near_match: 'json:/K' }] }],
     })
     assert.match(finding!.next, expected)

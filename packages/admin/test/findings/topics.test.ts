@@ -63,13 +63,20 @@ test('a partition without a leader shows the most recent of the last known backl
   assert.match(texts(topicFindings(cluster)).join(), /last known backlog of 9, which is stale/)
 })
 
+test('the topics of a leader that has failed share one finding', () => {
+  const topics = Array.from({ length: 300 }, (_, i) => ({ topic_name: `t${i}`, ...leaderless() }))
+  assert.deepEqual(texts(topicFindings([report('a:4151', { topics })])), [
+    'there is no leader for topics t0, t1, t10, t100, t101 and 295 more: no publishes are taken, and nothing is delivered',
+  ])
+})
+
 const unseen = (ms: number) => leaderless({ last_known_depth: 0, last_known_age_ms: ms })
 
 test('a node that has long heard nothing of a leader that others know is stalled', () => {
   const led = { partitions: [{ partition: 0, leader: 'n0:4151', depth: 0 }] }
   assert.deepEqual(topicFindings(nodes(led, unseen(1_000))), [])
   assert.deepEqual(texts(topicFindings(nodes(led, unseen(9_000)))), [
-    'partition 0 of orders has been stalled on n1:4151 for 9 s: it does not hear from the leader n0:4151',
+    'topic orders has been stalled on n1:4151 for 9 s: it does not hear from the leader n0:4151',
   ])
 })
 

@@ -16,6 +16,7 @@ import { type ClusterContext, persistently, randomId, viewOfShard } from './cont
 import { BackupError } from './envelope.ts'
 import { encodeFrames, END, FRAME, type Frame, type Loss, SHARD, START } from './format.ts'
 import type { OnProgress } from './progress.ts'
+import { RunningNodes } from './running-nodes.ts'
 import { ShardFollower } from './shard-follower.ts'
 import { readEntries, type StoredEntry } from './stored-entries.ts'
 import { type ClusterBackupReport, type SavedCluster, type SavedShard, summarize } from './saved.ts'
@@ -26,21 +27,23 @@ type Entries = ReadonlyMap<string, StoredEntry<TopicEntry>>
 
 /**
  * @param write stores the chunks of the backup.
+ * @returns also how many nodes still had a stream from 0.9.0, whose messages the backup lacks.
  * @throws {BackupError}, or what `write` throws.
  */
 export async function backUpCluster(
   context: ClusterContext,
   write: (chunks: AsyncIterable<Buffer>) => Promise<void>,
   onProgress?: OnProgress,
-): Promise<ClusterBackupReport> {
+): Promise<ClusterBackupReport & { readonly nodeStreams: number }> {
   const backup = new ClusterBackup(context, onProgress)
   await write(encodeFrames(backup.frames()))
-  return summarize(backup.saved!)
+  return { ...summarize(backup.saved!), nodeStreams: backup.nodeStreams }
 }
 
 class ClusterBackup {
   /** Set once all frames have been produced. */
   saved: SavedCluster | undefined
+  nodeStreams = 0
   readonly #context: ClusterContext
   readonly #onProgress: OnProgress | undefined
   readonly #shards = new Map<number, SavedShard>()
@@ -59,6 +62,9 @@ class ClusterBackup {
     const createdAt = new Date(context.clock.wallMs()).toISOString()
     const start = { id: randomId(context), createdAt }
     yield { kind: FRAME.start, body: json.toBytes(START, start) }
+    // Before the shards, since a stream that is deleted later may have moved its messages too late.
+    const nodes = await persistently(context, 'list the nodes', () => context.replicaStreams.list())
+    this.nodeStreams = nodes.length
     const schedules = await readEntries(context, scheduleStore, SCHEDULES)
     for (const { value } of schedules.values()) yield { kind: FRAME.schedule, body: value }
     let topics: Entries = await readEntries(context, catalog, TOPICS)
@@ -79,7 +85,8 @@ class ClusterBackup {
         `partitions changed during each of ${MAX_ATTEMPTS} attempts, last those of topic ${changed.entry.name}; try again`,
       )
     }
-    if (topics.size + schedules.size + this.#shards.size === 0) await this.#checkClusterExists()
+    if (topics.size + schedules.size + this.#shards.size + nodes.length === 0)
+      await this.#checkClusterExists()
     for (const { value } of topics.values()) yield { kind: FRAME.topic, body: value }
     const losses = this.#losses
     yield { kind: FRAME.end, body: json.toBytes(END, { losses }) }
@@ -164,11 +171,10 @@ class ClusterBackup {
 
   /** An empty backup of the wrong account or cluster name must not pass for a good one. */
   async #checkClusterExists(): Promise<void> {
-    const context = this.#context
-    const nodes = await persistently(context, 'list the nodes', () => context.replicaStreams.list())
-    if (nodes.length > 0) return
+    // A cluster without a topic has stored nothing, so only its nodes tell of it.
+    if (await new RunningNodes(this.#context).hasAny()) return
     throw new BackupError(
-      'NATS has no streams of this cluster; check --cluster-name, --replicate-domain and the login',
+      'NATS has no nodes and no streams of this cluster; check --cluster-name, --replicate-domain and the login',
     )
   }
 }

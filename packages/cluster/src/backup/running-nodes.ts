@@ -9,7 +9,7 @@ import { BackupError } from './envelope.ts'
 /** A node counts as gone after this many missed announcements. */
 const MISSED_LIMIT = 3
 
-/** The cluster's running nodes as a restore sees them. It listens to their announcements, and makes none. */
+/** The cluster's running nodes as a backup or a restore sees them. It listens to their announcements, and makes none. */
 export class RunningNodes {
   readonly #context: ClusterContext
   readonly #requests: Requests
@@ -37,10 +37,20 @@ export class RunningNodes {
     )
   }
 
+  #listen(): Promise<void> {
+    const { clock } = this.#context
+    return pause(clock, Math.max(this.#startMs + LISTEN_MS - clock.now(), 0), NEVER_ABORTED)
+  }
+
+  /** Waits until every node has announced itself. */
+  async hasAny(): Promise<boolean> {
+    await this.#listen()
+    return this.all.length > 0
+  }
+
   /** Waits until every node has announced itself. @throws {BackupError} if one is too old. */
   async checkVersions(): Promise<void> {
-    const { clock } = this.#context
-    await pause(clock, Math.max(this.#startMs + LISTEN_MS - clock.now(), 0), NEVER_ABORTED)
+    await this.#listen()
     const old = this.all.filter(isTooOld).map(({ address }) => address)
     if (old.length > 0) throw new BackupError(tooOldText(old))
   }

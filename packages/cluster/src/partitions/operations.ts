@@ -25,7 +25,6 @@ import { checkQueueCount } from './catalog/queue.ts'
 import { Converter } from './conversion/converter.ts'
 import { type Prepared, prepareFirstPartitions } from './conversion/first-partitions.ts'
 import { type Growth, growthOf } from './conversion/growth.ts'
-import { shareTopic } from './conversion/sharing.ts'
 import { Deadline } from './deadline.ts'
 import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
 import { fixesKeys, untilUpgraded } from './fixed-keys.ts'
@@ -57,7 +56,7 @@ export interface ChangeOptions {
 }
 
 export interface GrowOptions extends Pick<ChangeOptions, 'maxPauseMs'> {
-  /** The partitions of a topic that has none yet. With 0 it gets none, and only its configuration is shared. */
+  /** The partitions of a topic that has none yet. */
   readonly count: number
   readonly isDryRun: boolean
 }
@@ -197,7 +196,6 @@ export class Operations {
   async grow(name: TopicName, options: GrowOptions): Promise<Growth> {
     const { count, isDryRun, maxPauseMs = PAUSE_MS.default } = options
     checkPartitionable(name)
-    if (count === 0) return shareTopic(this.#context, name, isDryRun)
     checkQueueCount(this.#context.catalog.get(name), count)
     const values = { partitions: count }
     if (isDryRun || !this.converter.has(name)) {

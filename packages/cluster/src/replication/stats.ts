@@ -7,6 +7,7 @@ import type { ReplicationMetrics, ReplicationTotals } from './metrics.ts'
 import { REPLICAS, type Replicas } from './stream/replica-streams.ts'
 
 const MAX_UNMOVED = 20
+const MAX_ABSENT = 100
 
 /**
  * The state of the node's replication.
@@ -75,6 +76,12 @@ export interface ClusterView {
   readonly address: string
   /** The other nodes that run, or have a stream. */
   readonly peers: readonly (Pick<KnownOwner, 'address'> & Partial<KnownOwner>)[]
+  /** The nodes that have fallen silent without a drain, the latest first. */
+  readonly absentPeers: readonly { readonly address: string; readonly ageMs: number }[]
+  /** The addresses of the running nodes of 0.9.0. */
+  readonly olderPeers: readonly string[]
+  /** The size of the stream that 0.9.0 has left this node. */
+  readonly ownStreamBytes: number | undefined
   readonly isStandingDown: boolean
   readonly shards: NonNullable<ReplicationSnapshot['shards']>
   /** Why it could not restore a shard that has no leader. */
@@ -196,6 +203,11 @@ function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
   return {
     address,
     peers: peers.map((peer) => ({ address: peer.address, home: peer.streamName ?? '' })),
+    absent_peers: view.absentPeers
+      .slice(0, MAX_ABSENT)
+      .map((peer) => ({ address: peer.address, age_ms: Math.round(peer.ageMs) })),
+    older_peers: view.olderPeers,
+    ...(view.ownStreamBytes !== undefined && { own_stream_bytes: view.ownStreamBytes }),
     shards: view.shards,
     ...(Number.isFinite(roomBytes) && { adoption_room_bytes: Math.max(Math.floor(roomBytes), 0) }),
     ...(unfollowedShardBytes.length > 0 && { unfollowed_shard_bytes: unfollowedShardBytes }),

@@ -10,7 +10,8 @@ import { nodeReports } from './warnings.ts'
 export function absencesOf(sampler: Pick<Sampler, 'nodes' | 'problems' | 'departed'>): Absence[] {
   const byNode = new Map<string, Absence>()
   const replications = nodeReports(sampler).map(({ replication }) => replication)
-  for (const { node, message } of missedNodes(replications))
+  const hasLocal = replications.some((one) => one?.replicated_topics !== undefined)
+  for (const { node, message } of missedNodes(replications, hasLocal))
     byNode.set(node, { node, reason: message, since: null, has_left: false })
   for (const { node, kind, error, since } of sampler.problems)
     if (kind === 'nsqd') byNode.set(node, { node, reason: error, since, has_left: false })

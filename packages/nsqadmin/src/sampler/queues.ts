@@ -28,7 +28,7 @@ export function queueSummaries(sample: Sample, departed: readonly string[]): Que
     const partitions = partitionsOf(reports, topic)
     // Only its leader reports a partition's depth. A node that leads none has none of the jobs.
     const isLed = partitions.every(({ depth }) => depth !== null)
-    if (!isLed) leaderless.add(`some partitions of ${topic} were not counted`)
+    if (!isLed) leaderless.add(`${topic} was not counted, because its leader has not answered`)
     const totals = totalsOf(sample.state, { topic, channel })
     const rateWait = totals.waiting > 0 ? rateWaits.get(`${topic}/${channel}`) : undefined
     return {

@@ -114,8 +114,9 @@ export function topicDetail(
       ...queueSummary(channel.shown, channel.trend),
     })),
     partitions: partitionsOf(reports, name).map(
-      ({ partition, leader, depth, oldestMs, lastKnown }) => ({
+      ({ partition, retired, leader, depth, oldestMs, lastKnown }) => ({
         partition,
+        ...(retired && { retired }),
         leader,
         depth,
         oldest_ms: oldestMs,

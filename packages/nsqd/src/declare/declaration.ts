@@ -31,7 +31,6 @@ import type { DiscardHost } from './discarding.ts'
 import { areOfQueue, WHOLE_QUEUE } from './implied.ts'
 import { checkKeyFields } from './key-check.ts'
 import { merge, type Scope, type Values, type Wanted } from './merge.ts'
-import { outsideWarning } from './outside-warning.ts'
 import { renewSchedules } from './renewal.ts'
 import { declareSchedules, type ScheduleOwner, type WantedSchedules } from './schedules.ts'
 import { isForChannel, isForTopic, select } from './scopes.ts'
@@ -534,8 +533,7 @@ export class Declaration {
         },
         { ifVersion, isStrict: this.#statesPartitions, warn: (text) => void warnings.push(text) },
       )
-      if (values['partitions'])
-        this.warnings.push(...warnings, ...outsideWarning(this.#host.replication!, this.#name))
+      if (values['partitions']) this.warnings.push(...warnings)
       this.isChanged = true
     }
     // It may have been deleted on this node alone.

@@ -49,15 +49,6 @@ export function impliedPartitions(
   return { partitions: SERVER_DEFAULTS.partitions }
 }
 
-export function hasKeysOrIds(values: Values): boolean {
+function hasKeysOrIds(values: Values): boolean {
   return ['order_by', 'dedupe_by'].some((name) => (values[name] ?? 'off') !== 'off')
-}
-
-/** Whether a replicated topic asks for an order or ids, and has neither partitions nor declined them. */
-export function needsPartitions({ name, isReplicated, settings, channels }: Topic): boolean {
-  if (!isReplicated || isKeptTopic(name) || settings.mentions('partitions')) return false
-  // Every topic deduplicates by default. Only one that asks for it relies on that across nodes.
-  if (settings.mentions('dedupe_by') && settings.forTopic().dedupeBy !== 'off') return true
-  if (!settings.mentions('order_by')) return false
-  return [undefined, ...channels.keys()].some((one) => settings.forChannel(one).orderBy !== 'off')
 }

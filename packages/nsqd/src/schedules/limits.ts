@@ -14,4 +14,4 @@ export const MAX_QUEUE_SCHEDULES = 2_000_000
 
 /** Why the schedules in an adopted log neither run nor change. */
 export const ADOPTED_SCHEDULES =
-  'they were on a node that has failed, and wait until "tsq cluster grow" has moved them into partitions'
+  'they were on a node that has failed, and wait until they have moved to the leader of their queue'

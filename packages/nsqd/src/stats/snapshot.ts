@@ -28,7 +28,6 @@ import { VERSION } from '@tsq/protocol'
 import { isFull } from '@tsq/protocol/system-errors'
 
 import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
-import { needsPartitions } from '../declare/durability.ts'
 import type { Lag, Lags } from './lag.ts'
 import { countSchedules, hasOnlyScheduled } from '../unfinished.ts'
 import type { FlowMonitor } from '../flow/monitor.ts'
@@ -254,7 +253,6 @@ function topicSnapshot(
     ...deletedEarlyOf(topic),
     ...(isRestoring(replication?.coordinator, topic) && { restoring: true }),
     ...(missing !== undefined && { missing_partitions: missing }),
-    ...(needsPartitions(topic) && { needs_partitions: true }),
     ...protectionOf(protectorOf(broker, topic)),
     ...formerSettingsOf(broker, topic),
   }

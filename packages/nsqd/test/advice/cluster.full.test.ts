@@ -93,34 +93,6 @@ for (const [id, seconds, cut] of OUTAGES) {
   })
 }
 
-testAdvice('NO_QUORUM.third', async (follow) => {
-  const { cluster, leader, others, pass, publish } = await staged()
-  const { nodes, shards } = cluster.nats
-  // Its stream is deleted, since all NATS servers still run.
-  leader.kill()
-  await pass(25)
-  for (const node of others) node.kill()
-  nodes.lacksThirdServer = shards.lacksThirdServer = true
-  const early = cluster.restart(others[0]!)
-  await pass(25)
-  const late = cluster.restart(leader)
-  await pass(25)
-  assert.deepEqual([await publish(early), await publish(late)], [true, false])
-  // Findings are made at time 0, so this is an uptime of 25 s.
-  const look = () => findingsOf(cluster.listening, (stats) => ({ ...stats, start_time: -25 }))
-  await follow(look, async () => {
-    nodes.lacksThirdServer = shards.lacksThirdServer = false
-    await pass(5)
-    const deliveries = subscribe(cluster, finish)
-    assert.ok(await publish(late))
-    await pass(5)
-    assert.deepEqual(
-      idsOf(deliveries).toSorted((a, b) => a - b),
-      [1, 2, 4],
-    )
-  })
-})
-
 testAdvice('NO_LEADER.wait', async (follow) => {
   const { leader, others, look, pass, publish } = await staged()
   setCut(others, Infinity)
@@ -152,8 +124,8 @@ for (const [id, isLeader] of [
   testAdvice(id, async (follow, t) => {
     const { cluster, leader, others, look, pass, publish } = await staged()
     if (isLeader) {
-      leader.link.deafUntilMs = cluster.timeline.now + 7_000
-      await pass(6)
+      cluster.nats.elect(['0'], 9_000)
+      await pass(7)
     } else {
       const shard = leader.coordinator.shards.led.get(0)!
       t.mock.method(shard, 'append', () => new Promise(() => undefined))
@@ -177,88 +149,6 @@ testAdvice('NODE_ABSENT.silent', async (follow) => {
   await follow(look, async () => {
     cluster.restart(others[0]!)
     await pass(10)
-  })
-})
-
-/** A node has died with a message that only its replica stream has. */
-async function withOrphan(
-  isRoomy: boolean,
-  beforeDeath?: (cluster: SimulatedCluster, survivor: SimulatedNode) => unknown,
-  waitMs = 40_000,
-) {
-  // With a local topic, the finding would stay to name it.
-  const cluster = await SimulatedCluster.start(SEED, 2, 0, false)
-  const [survivor, lost] = cluster.listening as [SimulatedNode, SimulatedNode]
-  await cluster.change({ kind: 'create', channel: CHANNEL })
-  await cluster.timeline.pass(4_000)
-  assert.ok(await publishTo(cluster, lost, { id: 1, key: 1 }))
-  const makeRoom = cluster.diskOf(survivor.nodeId).fill(isRoomy ? Infinity : 60_000)
-  await beforeDeath?.(cluster, survivor)
-  lost.kill()
-  await cluster.timeline.pass(waitMs)
-  return { cluster, lost, makeRoom, look: () => findingsOf(cluster.listening) }
-}
-
-testAdvice('NOT_ADOPTED.wait', async (follow) => {
-  const { cluster, makeRoom, look } = await withOrphan(false)
-  await follow(look, async () => {
-    makeRoom()
-    await cluster.timeline.pass(40_000)
-  })
-})
-
-testAdvice('ADOPTION.reading', async (follow) => {
-  const { cluster, look } = await withOrphan(true, (_, { link }) => (link.readDelayMs = 2_000), 0)
-  const reading = () => look().filter(({ cause }) => !/has (adopted|delivered)/.test(cause))
-  await cluster.timeline.until(() => reading().some(({ cause }) => /% of/.test(cause)), 40_000, 250)
-  await follow(reading, async () => {
-    const deliveries = subscribe(cluster, finish)
-    assert.ok(await cluster.timeline.until(() => deliveries.length === 1, 30_000))
-  })
-})
-
-testAdvice('STREAM_DAMAGED.keep', async (follow) => {
-  const { cluster, lost, look } = await withOrphan(true, async (all) => {
-    const node = all.listening[1]!
-    for (const id of [2, 3]) assert.ok(await publishTo(all, node, { id, key: id }))
-    const { records } = all.nats.nodes.byName.get(node.replication.streamName!)!
-    records.delete([...records].find(([, record]) => record.includes('"id":2'))![0])
-  })
-  const before = subscribe(cluster, finish)
-  await cluster.timeline.pass(70_000)
-  assert.deepEqual(idsOf(before), [1, 3])
-  await restartAll(cluster)
-  await cluster.timeline.pass(40_000)
-  await follow(look, async () => {
-    await cluster.nats.nodes.delete(lost.replication.streamName!)
-    cluster.restart(lost)
-    await cluster.timeline.pass(15_000)
-    const after = subscribe(cluster, finish)
-    await cluster.timeline.pass(5_000)
-    assert.ok(idsOf(after).includes(2), 'the kept disk has the lost message')
-  })
-})
-
-testAdvice('ADOPTION.delivering', async (follow) => {
-  const { cluster, look } = await withOrphan(true)
-  await follow(
-    () => look().filter(({ level }) => level !== 'done'),
-    async () => {
-      subscribe(cluster, finish)
-      await cluster.timeline.pass(10_000)
-    },
-  )
-})
-
-testAdvice('ADOPTION.over', async (follow) => {
-  const { cluster, lost, look } = await withOrphan(true)
-  subscribe(cluster, finish)
-  await cluster.timeline.pass(10_000)
-  await follow(look, async () => {
-    const back = cluster.add(lost.nodeId)
-    await cluster.timeline.pass(10_000)
-    assert.ok(await publishTo(cluster, back, { id: 2, key: 2 }))
-    await restartAll(cluster)
   })
 })
 
@@ -431,24 +321,6 @@ testAdvice('DURABILITY_GAP.replicate', async (follow) => {
 })
 
 // ---- Operations ----
-
-testAdvice('INITIAL_SYNC.keep', async (follow) => {
-  const cluster = new SimulatedCluster(SEED)
-  const { timeline } = cluster
-  const unreplicated = cluster.add(undefined, undefined, { replicatedTopics: 'other' })
-  await timeline.pass(5_000)
-  for (let id = 0; id < 4; id++)
-    assert.ok(await publishTo(cluster, unreplicated, { id, key: id, padding: 'x'.repeat(900_000) }))
-  await timeline.wait(unreplicated.stop())
-  const node = cluster.restart(unreplicated)
-  const look = () => findingsOf([node])
-  assert.ok(await timeline.until(() => node.replication.unreplicatedBytes > 0, 5_000, 0.5))
-  await follow(look, async () => {
-    await timeline.pass(60_000)
-    const { records } = cluster.nats.nodes.byName.get(node.replication.streamName!)!
-    assert.ok([...records.values()].some((record) => record.includes('"id":0')))
-  })
-})
 
 for (const id of ['RESTORING.repeat', 'PUBLISHES_REFUSED.maintenance'] as const) {
   testAdvice(id, async (follow) => {

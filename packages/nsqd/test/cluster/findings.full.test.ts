@@ -89,41 +89,14 @@ test('a shard that is lost together with its leader is reported by the next one'
   assert.equal(lostRecords(cluster), 1)
 })
 
-for (const isLost of [true, false]) {
-  test(`the stream of a dead node is ${isLost ? 'reported if it vanishes' : 'no loss once it is delivered'}`, async () => {
-    const cluster = await SimulatedCluster.start(SEED, 3)
-    const node = cluster.listening[2]!
-    await cluster.timeline.pass(4_000)
-    node.kill()
-    if (isLost) await cluster.nats.nodes.delete(node.replication.streamName!)
-    await cluster.timeline.pass(70_000)
-    assert.equal(cluster.nats.nodes.byName.size, 2)
-    assert.equal(lostRecords(cluster), isLost ? 2 : 0)
-    assert.equal(codes(cluster).includes('MESSAGES_LOST'), isLost)
-  })
-}
-
-test('a running node that replaces its lost stream is the only one to report it', async () => {
-  const cluster = await SimulatedCluster.start(SEED, 2)
-  await cluster.timeline.pass(4_000)
+test('a running node whose stream from 0.9.0 is lost is the only one to report it', async () => {
+  const cluster = new SimulatedCluster(SEED)
+  for (let i = 0; i < 2; i++) cluster.add(undefined, undefined, { isReleased: true })
+  await cluster.timeline.pass(8_000)
   await cluster.nats.nodes.delete(cluster.listening[0]!.replication.streamName!)
   await cluster.timeline.pass(50_000)
   assert.deepEqual([codes(cluster), lostRecords(cluster)], [['COPIES_LOST'], 1])
 })
-
-for (const downAfterMs of [0, 16_000]) {
-  test(`a node that restarts ${downAfterMs} ms after its stream was lost has lost no messages`, async () => {
-    const cluster = await SimulatedCluster.start(SEED, 2)
-    const [other, node] = cluster.listening
-    await cluster.timeline.pass(4_000)
-    await cluster.nats.nodes.delete(node!.replication.streamName!)
-    await cluster.timeline.pass(downAfterMs)
-    node!.kill()
-    cluster.restart(node!)
-    await cluster.timeline.pass(50_000)
-    assert.equal(other!.replication.totals.lostRecords, 0)
-  })
-}
 
 for (const isLost of [true, false]) {
   test(`a topic that a new leader finds in its shard alone is ${isLost ? 'reported once' : 'no loss while the catalog cannot be read'}`, async (t) => {
@@ -198,11 +171,11 @@ test('a publish that failed before an unfinished restore is not blamed on NATS',
   )
 })
 
-test('a leader that can send and not receive is reported as stalled, until that ends', async () => {
+test('a leader that can send and not receive is reported, until that ends', async () => {
   const { cluster, timeline, leader } = await withMessage()
   leader.link.deafUntilMs = timeline.now + 7_000
   await timeline.pass(6_000)
-  assert.ok(codes(cluster).includes('PARTITION_STALLED'), String(codes(cluster)))
+  assert.ok(codes(cluster).includes('NO_QUORUM'), String(codes(cluster)))
   await timeline.pass(5_000)
   assert.deepEqual(codes(cluster), [])
 })
@@ -247,24 +220,31 @@ test('a schedule that cannot publish is reported', async () => {
   assert.deepEqual(codes(cluster), [])
 })
 
-test('a stopped node is missed at once, and no longer once it is back or adopted', async () => {
-  const cluster = await SimulatedCluster.start(SEED, 2)
+test('a stopped or killed node is absent until it is back, and a drained one is not', async () => {
+  const cluster = await SimulatedCluster.start(SEED, 3, 0, false)
   const { timeline } = cluster
-  const missed = () =>
-    missedNodes(reports(cluster).map(({ replication }) => replication)).map(({ node }) => node)
+  const missed = () => {
+    const all = reports(cluster).map(({ replication }) => replication)
+    return missedNodes(all, true).map(({ node }) => node)
+  }
   await timeline.pass(4_000)
-  const away = cluster.listening[1]!
+  const [, away, drained] = cluster.listening
   assert.deepEqual(missed(), [])
-  await timeline.wait(away.stop())
-  assert.deepEqual(missed(), [away.name])
+  await timeline.wait(away!.stop())
+  assert.deepEqual(missed(), [away!.name])
   await timeline.pass(12_000)
-  assert.deepEqual([missed(), codes(cluster)], [[away.name], ['NODE_ABSENT']])
-  const back = cluster.restart(away)
-  await timeline.until(() => back.isListening, 10_000)
-  assert.deepEqual(missed(), [])
+  assert.deepEqual([missed(), codes(cluster)], [[away!.name], ['NODE_ABSENT']])
+  const back = cluster.restart(away!)
+  await timeline.pass(5_000)
+  drained!.broker.isDraining = true
+  await timeline.wait(drained!.stop())
+  await timeline.pass(12_000)
+  assert.deepEqual([missed(), codes(cluster)], [[], []])
   back.kill()
   await timeline.pass(30_000)
-  assert.deepEqual(missed(), [])
+  assert.deepEqual([missed(), findings(cluster)[0]!.level], [[back.name], 'warning'])
+  await timeline.pass(300_000)
+  assert.deepEqual([missed(), findings(cluster)[0]!.level], [[], 'done'])
 })
 
 test('a standby that is behind or missing is reported, with the reason', async () => {

@@ -112,22 +112,16 @@ describe('/metrics of replicated topics', () => {
     }
   })
 
-  it('counts dead nodes that were not adopted, but not stopped or slow ones', () => {
+  it('counts failed moves, but not the streams of stopped or slow nodes', () => {
     const stream = { streamName: 'h', from: 'b1:4151', bytes: 1, dueMs: undefined }
     const silent = [
       { ...stream, why: 'quiet' },
       { ...stream, why: 'stopped' },
       { ...stream, why: 'no room' },
     ] as const
-    const text = replicationMetricsText(fakeReplication({ silent }))
-    assert.match(text, /^nsqd_replication_silent_homes 1$/m)
-  })
-
-  it('sums the backlog of all dead nodes', () => {
-    const reading = adoptedStream({ state: 'reading', depth: undefined })
-    const adopted = [adoptedStream(), reading, adoptedStream({ depth: 5 })]
-    const text = replicationMetricsText(fakeReplication({ adopted }))
-    assert.match(text, /^nsqd_replication_adopted_depth 405$/m)
+    const unmoved = [{ topic: 't', reason: 'b1 is down', ms: 1, isRefusing: false }]
+    const text = replicationMetricsText(fakeReplication({ silent, unmoved }))
+    assert.match(text, /^nsqd_replication_unmoved 2$/m)
   })
 })
 

@@ -41,21 +41,6 @@ export function isImplied({ settings }: WantedTopic, name: string, value: string
   return name === 'partitions' && (value === '1' || hasKeysOrIds(settings))
 }
 
-/** Whether an existing topic lacks the partitions that its order or ids would give a new topic. */
-export function lacksImpliedPartitions(
-  { settings }: WantedTopic,
-  running: TopicSummary,
-  nodes: readonly NodeSettings[],
-): boolean {
-  if ('partitions' in settings || running.partitions || running.durability !== 'replicated')
-    return false
-  return nodes.some(
-    ({ own, from, channels }) =>
-      !('partitions' in own || 'partitions' in from) &&
-      [own, ...Object.values(channels)].some(hasKeysOrIds),
-  )
-}
-
-export function hasKeysOrIds(settings: Readonly<Record<string, string | null>>): boolean {
+function hasKeysOrIds(settings: Readonly<Record<string, string | null>>): boolean {
   return ['order_by', 'dedupe_by'].some((name) => (settings[name] ?? 'off') !== 'off')
 }

@@ -22,6 +22,7 @@ export async function exportTopology(cluster: RunningCluster): Promise<string[]>
       const [first, ...others] = nodes.map((node) =>
         overridesOf(node, 'operator')
           .filter(([name, value]) => name !== 'durability' || value !== defaultLevel(cluster))
+          .filter((one) => !isOnePartition(one))
           .map(assignment),
       )
       if (first === undefined || (isAutomatic(topic, channel) && first.length === 0)) continue
@@ -52,13 +53,18 @@ export async function exportTopology(cluster: RunningCluster): Promise<string[]>
 function comments(node: NodeSettings, showsConfigured: boolean): string[] {
   const configured = showsConfigured ? Object.keys(node.from) : []
   return [
-    ...overridesOf(node, 'application').map(
-      (one) => `# ${assignment(one)} # declared by an application`,
-    ),
+    ...overridesOf(node, 'application')
+      .filter((one) => !isOnePartition(one))
+      .map((one) => `# ${assignment(one)} # declared by an application`),
     ...configured.map(
       (name) => `# ${assignment([name, node.settings[name]!])} # from nsqd's configuration file`,
     ),
   ]
+}
+
+/** Every replicated topic has that, so a file need not state it. */
+function isOnePartition([name, value]: readonly [string, string]): boolean {
+  return name === 'partitions' && value === '1'
 }
 
 function assignment([name, value]: readonly [string, string]): string {

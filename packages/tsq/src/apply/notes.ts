@@ -3,7 +3,6 @@
 import { effectsOfCount } from '@tsq/admin/changes'
 
 import { repartitions } from './changes.ts'
-import { hasKeysOrIds } from './defaults.ts'
 import { obstacleToResize } from './partitions.ts'
 import { labelOf, type Plan, settingsOf } from './plan.ts'
 import type { RunningCluster } from './running.ts'
@@ -13,10 +12,7 @@ export async function pauseNotes(
   cluster: RunningCluster,
   { changes, running }: Plan,
 ): Promise<string[]> {
-  const notes = changes
-    .filter((one) => cluster.replicates && one.kind === 'topic' && one.action === 'create')
-    .filter((one) => hasKeysOrIds(settingsOf(one)) && !('partitions' in settingsOf(one)))
-    .map((one) => `${labelOf(one)} is partitioned, so that its order and ids hold on all nodes`)
+  const notes: string[] = []
   for (const change of changes) {
     if (change.kind !== 'topic' || !('partitions' in settingsOf(change))) continue
     const current =
@@ -29,9 +25,8 @@ export async function pauseNotes(
     const isFirst = topic.partitions === undefined
     const keepsKeys = Number(settingsOf(change)['partitions']) <= 1
     const obstacle = keepsKeys ? undefined : await obstacleToResize(cluster, topic)
-    const failure = isFirst ? 'will fail, and leave at most one partition' : 'will fail'
     const effect =
-      obstacle === undefined ? 'pauses publishes for up to --max-pause' : `${failure}: ${obstacle}`
+      obstacle === undefined ? 'pauses publishes for up to --max-pause' : `will fail: ${obstacle}`
     notes.push(`${labelOf(change)}: changing partitions ${effect}`)
   }
   return notes

@@ -28,31 +28,12 @@ export async function repartition(
   if (running?.partitions !== undefined) {
     const obstacle = Number(partitions) > 1 ? await obstacleToResize(cluster, running) : undefined
     if (obstacle !== undefined) return obstacle
-  } else if (running !== undefined && keepsOrder && Number(partitions) > 0) {
-    // Setting the first count only warns if it breaks the order. Growing takes one partition instead,
-    // and the caller's next comparison finds the count that is still to be set.
-    const failure = await grow(cluster, topic, Number(partitions), maxPauseMs)
-    if (failure !== UNAVAILABLE) return failure
-    if (hasBacklog(running))
-      return 'new messages could overtake its ordered backlog. Let consumers catch up, or have an operator run "tsq cluster grow"'
+  } else if (running && keepsOrder && Number(partitions) > 0 && hasBacklog(running)) {
+    // Until a topic has its leader, setting a count only warns if it breaks the order.
+    return 'new messages could overtake its ordered backlog. Let consumers catch up, or wait until the topic has moved to its leader, as "tsq status" shows'
   }
   await cluster.complete(cluster.admin.setTopicSettings(topic, settingsOf(change), { maxPauseMs }))
   return undefined
-}
-
-/** Growing needs the permission `manage`, which a pipeline may lack. */
-const UNAVAILABLE = Symbol('unavailable')
-
-async function grow(
-  { admin, warnings }: RunningCluster,
-  topic: string,
-  partitions: number,
-  maxPauseMs: number | undefined,
-): Promise<string | typeof UNAVAILABLE | undefined> {
-  const result = await admin.growTopic(topic, { partitions, maxPauseMs })
-  for (const text of result.warnings) warnings.add(`topic ${topic}: ${text}`)
-  const [failure] = result.failed
-  return failure?.isDenied ? UNAVAILABLE : failure?.message
 }
 
 function hasBacklog({ depth, channels }: TopicSummary): boolean {

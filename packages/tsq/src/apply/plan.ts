@@ -4,7 +4,7 @@ import type { TopicSummary } from '@tsq/admin/api'
 import { parsePosition } from '@tsq/broker'
 import { fixedSettings } from '@tsq/cluster/catalog'
 
-import { isImplied, lacksImpliedPartitions, withDefaultLevel } from './defaults.ts'
+import { isImplied, withDefaultLevel } from './defaults.ts'
 import { isAutomatic, type NodeSettings, overridesOf, type RunningCluster } from './running.ts'
 import { fieldsOf, type ScheduleFields } from './schedules.ts'
 import type { Settings, Topology, WantedChannel, WantedTopic } from './topology.ts'
@@ -84,10 +84,6 @@ async function planTopic(
   )
   if (hasSettings && running && !running.partitions && nodes.length < cluster.nodes.length)
     plan.toCopy.push(topic)
-  if (running && lacksImpliedPartitions(wanted, running, nodes))
-    cluster.warnings.add(
-      `topic ${topic} is not partitioned, so its ids and order hold on each node only. Run "tsq cluster grow ${topic}", which keeps its messages and ids`,
-    )
   /** Reports the settings that the file lacks, or returns the differences that reset them. */
   const settle = (extras: readonly Extra[]): Difference[] => {
     const reset = resets ? extras.filter(({ isFixed }) => !isFixed) : []

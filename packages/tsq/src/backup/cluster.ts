@@ -108,7 +108,7 @@ function conclude(verb: string, report: ClusterBackupReport, warn: Warn, say = p
   const { partitionedTopics, otherTopics, schedules, bytes, createdAt, problems } = report
   for (const problem of problems) warn(printable(`problem: ${problem}`))
   const parts = [
-    counted(partitionedTopics.length, 'partitioned topic'),
+    counted(partitionedTopics.length, 'replicated topic'),
     counted(otherTopics.length, 'other topic'),
     counted(schedules, 'named schedule'),
     formatSize(bytes),

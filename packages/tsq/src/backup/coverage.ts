@@ -3,12 +3,11 @@
 import type { ClusterBackupReport } from '@tsq/cluster/backup'
 import { Admin, AdminError } from '@tsq/admin/api'
 import { nsqdTlsOf, type OptionsOf, readNsqdSecret } from '@tsq/daemon'
+import { isEphemeralName } from '@tsq/protocol'
 
 import { clusterOptions } from '../common/nodes.ts'
+import { counted } from '../common/output.ts'
 import { followsAnother } from '../grow/plan.ts'
-
-/** Of a topic for dead letters or records. With a hash, the name does not tell whose they are. */
-const CHANNEL_AND_SUFFIX = /\.[^.]+(?<!-[\da-f]{8})\.[^.]+$/
 
 export const coverageOptions = {
   lookupds: {
@@ -22,69 +21,52 @@ export const coverageOptions = {
 
 export type CoverageOptions = OptionsOf<typeof coverageOptions>
 
-/** NATS knows only the topics with shared settings or channels, so the nodes are asked for the rest. */
-export async function coverageNotes(
-  options: CoverageOptions,
-  {
-    partitionedTopics,
-    otherTopics,
-  }: Pick<ClusterBackupReport, 'partitionedTopics' | 'otherTopics'>,
-): Promise<string[]> {
-  const { names, doubts, complete } = await topicsOnNodes(options, partitionedTopics)
-  const covered = new Set(partitionedTopics)
-  const missing = [...new Set([...otherTopics, ...names])]
-    .filter((name) => !covered.has(name) && !name.endsWith('#ephemeral'))
-    .filter((name) => !(followsAnother(name) && complete.has(name.replace(CHANNEL_AND_SUFFIX, ''))))
-    .toSorted()
-  const partial = partitionedTopics.filter((name) => !complete.has(name))
-  return [
-    ...(missing.length + doubts.length === 0
-      ? []
-      : [
-          "messages of local and replicated topics are not included; back up each node's data path too",
-        ]),
-    ...(partial.length === 0
-      ? []
-      : [
-          `messages that a partitioned topic has outside its partitions are only on their nodes, until "tsq cluster grow" moves them; that may apply to ${partial.join(', ')}`,
-        ]),
-    ...(missing.length === 0 ? [] : [`not covered: ${missing.join(', ')}`]),
-    ...doubts.map((reason) => `cannot name every topic that is not covered: ${reason}`),
-  ]
+type Covered = Pick<ClusterBackupReport, 'partitionedTopics' | 'otherTopics'> & {
+  readonly nodeStreams: number
 }
 
-/** The topics that are known to have nothing outside their partitions. */
-async function completeTopics(admin: Admin, topics: readonly string[]): Promise<Set<string>> {
-  const complete = new Set<string>()
-  try {
-    for (const topic of topics) {
-      const [growth] = (await admin.growTopic(topic, { dryRun: true })).nodes
-      // The same cause would hold up each of the others.
-      if (growth === undefined || growth.problems.length > 0) break
-      if (growth.isDone) complete.add(topic)
-    }
-  } catch (error) {
-    if (!(error instanceof AdminError)) throw error
+/** Empty if the backup has everything. NATS does not know the local topics, so the nodes are asked. */
+export async function coverageNotes(
+  options: CoverageOptions,
+  { partitionedTopics, otherTopics, nodeStreams }: Covered,
+): Promise<string[]> {
+  const { names, unmoved, doubts } = await topicsOnNodes(options, partitionedTopics)
+  const covered = new Set(partitionedTopics)
+  // Dead letters and records are wherever the messages of their topic are.
+  const missing = [...new Set([...otherTopics, ...names])]
+    .filter((name) => !covered.has(name) && !isEphemeralName(name) && !followsAnother(name))
+    .toSorted()
+  const notes: string[] = []
+  if (nodeStreams > 0) {
+    notes.push(
+      `the backup lacks the replicated messages that are still in ${counted(nodeStreams, 'stream')} from tsq 0.9.0. Until "tsq status" no longer reports MOVING, only the backups of the nodes have them`,
+    )
   }
-  return complete
+  if (unmoved.length > 0)
+    notes.push(`the backup lacks the messages that are still moving: ${unmoved.join(', ')}`)
+  if (missing.length > 0) {
+    notes.push(
+      "the messages of a topic that is local, or has no leader yet, are only in its node's backup",
+      `not covered: ${missing.join(', ')}`,
+    )
+  }
+  return [...notes, ...doubts.map((why) => `cannot name every topic that is not covered: ${why}`)]
 }
 
 interface TopicsOnNodes {
   readonly names: readonly string[]
+  /** The topics with a leader of which a node still has a log of its own. */
+  readonly unmoved: readonly string[]
   readonly doubts: readonly string[]
-  readonly complete: ReadonlySet<string>
-}
-
-function unknown(reason: string): TopicsOnNodes {
-  return { names: [], doubts: [reason], complete: new Set() }
 }
 
 async function topicsOnNodes(
   options: CoverageOptions,
-  partitioned: readonly string[],
+  replicated: readonly string[],
 ): Promise<TopicsOnNodes> {
   if (options.lookupds.length === 0)
-    return unknown('give --lookupd-http-address or --connection-file')
+    return { names: [], unmoved: [], doubts: ['give --lookupd-http-address or --connection-file'] }
+  const [names, unmoved, doubts]: [string[], string[], string[]] = [[], [], []]
   try {
     using admin = new Admin({
       lookupd: options.lookupds,
@@ -93,14 +75,20 @@ async function topicsOnNodes(
       allowPartial: true,
     })
     const { topics, failed, warnings } = await admin.listTopics()
-    const doubts = [...failed.map(({ node, message }) => `${node}: ${message}`), ...warnings]
-    return {
-      names: topics.map(({ name }) => name),
-      doubts,
-      complete: await completeTopics(admin, partitioned),
+    names.push(...topics.map(({ name }) => name))
+    doubts.push(...failed.map(({ node, message }) => `${node}: ${message}`), ...warnings)
+    for (const topic of replicated) {
+      const result = await admin.growTopic(topic, { dryRun: true })
+      const [growth] = result.nodes
+      if (growth !== undefined && growth.bytes > 0) unmoved.push(topic)
+      const problems = growth?.problems ?? result.failed.map(({ message }) => message)
+      doubts.push(...problems)
+      // The same cause would hold up each of the others.
+      if (problems.length > 0) break
     }
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
-    return unknown(error.message)
+    doubts.push(error.message)
   }
+  return { names, unmoved, doubts }
 }

@@ -44,7 +44,7 @@ export const backup = defineVerb({
   },
   args: {
     'data-path': {
-      doc: "nsqd's data directory, to back up one node instead of the cluster; nsqd may be running",
+      doc: "nsqd's data directory, to back up one node's local topics instead of the cluster; nsqd may be running",
       isOptional: true,
       take: (words) => (words.length > 1 ? words.shift() : undefined),
     },
@@ -52,8 +52,8 @@ export const backup = defineVerb({
   },
   examples: ['/var/lib/nsq nsqd-1.tsqbackup', '--replicate-to=nats://nats:4222 cluster.tsqbackup'],
   notes: [
-    "A node's backup has every message that was on disk and unfinished when it began, with channels, settings and history. Partitioned topics are stored in NATS and are skipped. If a segment with unfinished messages was removed or truncated, the rest is backed up, the problems are listed and the exit code is 1.",
-    'With `--replicate-to`, or a connection file and no data path, it backs up what a cluster has in NATS instead: partitioned topics, shared settings and channels, and schedules. It names the topics that this does not cover. If NATS had already lost some of that, the rest is backed up, the problems are listed and the exit code is 1.',
+    "A node's backup is for its local topics. It has every message that was on disk and unfinished when it began, with channels, settings and history. If a segment with unfinished messages was removed or truncated, the rest is backed up, the problems are listed and the exit code is 1.",
+    'With `--replicate-to`, or a connection file and no data path, it backs up all replicated data of a cluster from NATS instead: its topics with their settings and channels, and its schedules. It names the local topics, and anything that has not moved to its leader yet. If NATS had already lost some of that, the rest is backed up, the problems are listed and the exit code is 1.',
   ],
   async run({ options, args: { 'data-path': dataPath, file }, warn, ignore }) {
     if (isForCluster(options, dataPath)) return backUpFromNats(options, file, warn)
@@ -107,7 +107,7 @@ export const restore = defineVerb({
   ],
   notes: [
     'A damaged backup is refused and nothing is restored. If the original was already damaged, the backup is restored, the problems are listed and the exit code is 1.',
-    "Restoring a data path contacts no other node. The restored node starts a new replica stream and never claims the original's.",
+    'Restoring a data path contacts no other node. If the backup has messages of replicated topics, as one from 0.9.0 does, the restored node moves them to their leaders by itself.',
     "A cluster's backup is restored with `--replicate-to` or a connection file, whether or not its nodes are running. Each shard pauses while it is written. If the restore fails, run it again: it continues where it stopped.",
   ],
   async run({ options, args: { file, 'data-path': dataPath }, warn, isGiven }) {

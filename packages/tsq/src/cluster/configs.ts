@@ -148,7 +148,7 @@ export const FLEET_CA_FILE = 'fleet-ca.pem'
 export const EXTRA_FILE = 'nsqd.extra.cfg'
 export const EXTRA_CONFIG = `# Further options and [[topics]] tables for every nsqd.
 
-# With partitioned topics, set this so that no client can create a topic without its settings.
+# Set this so that no client can create a topic without its settings.
 # auto_create_topics = false
 `
 
@@ -281,7 +281,7 @@ ${listener('producers', PORTS.tcp, '/ready', ports.tcp)}
 
 ${listener('https-producers', PORTS.https, '/ready', ports.https)}
 
-# These two are only for partitioned topics. Consumers of other topics must connect to every machine.
+# These two are only for replicated topics. Consumers of local topics must connect to every machine.
 # Programs that both publish and consume use them too.
 ${listener('consumers', CONSUMERS_PORT, '/delivering', ports.tcp)}
 

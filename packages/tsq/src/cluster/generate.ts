@@ -177,7 +177,7 @@ export async function checkMachines(file: string, plan: Plan, extra: string): Pr
   const { natsBytes } = diskBudget(plan.diskBytes)
   for (const machine of plan.machines) {
     const { options, warnings } = await checkConfig(file, configs.nsqdConfig(plan, machine, extra))
-    // NATS reserves that much for each node's stream.
+    // NATS reserves that much for each shard, and the topics spread over one shard for each node.
     if (options.replicateMaxBytes * plan.machines.length > natsBytes) {
       warnings.push(
         `lower replicate_max_bytes: NATS may store only ${formatSize(natsBytes)} for all ${plan.machines.length} nodes`,

@@ -81,7 +81,7 @@ export const init = defineVerb({
     '--disk=100GB --from=nsqd.cfg 10.0.0.11 10.0.0.12 10.0.0.13',
   ],
   notes: [
-    'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. `haproxy.cfg` is for an optional load balancer, which takes producers on port 4150 and the consumers of partitioned topics on 4250, or over HTTPS on 4152 and 4252. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
+    'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. `haproxy.cfg` is for an optional load balancer, which takes producers on port 4150 and the consumers of replicated topics on 4250, or over HTTPS on 4152 and 4252. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
     "From [the archive](../../guides/run/archive.md), the machines need neither Node nor a registry. The install script unpacks it under `/usr/local/lib/tsq`, links its commands into `/usr/local/bin`, and removes an installation that npm had put there. The archive's nats-server is used unless the machine has its own, or has got a later version from another archive. From an npm tarball, the machines need Node, nats-server and npm's registry.",
     "NATS is limited to a fifth of `--disk`, and stored backups to another. Two fifths are for nsqd's copies and history, and the rest stays free.",
     'Repeat it, without hosts, for another alias, disk size or version of tsq. Then install again. If you run the install scripts by hand, also repeat it after editing `users.toml`, `nsqd.extra.cfg` or `outbox-relay.cfg`. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
@@ -143,13 +143,6 @@ export const init = defineVerb({
       `Wrote ${folder.path}. Keep it private, and keep a copy.`,
       `NATS may store ${formatSize(diskBudget(diskBytes).natsBytes)}, enough for a backlog of half that.`,
     )
-    if (!/^\s*auto.create.topics\s*=/m.test(readNamedTextFile(folder.at(EXTRA_FILE)))) {
-      print(
-        '',
-        `For partitioned topics, set "auto_create_topics = false" in ${path.join(options.dir, EXTRA_FILE)} and repeat this command.`,
-        'Otherwise a client that comes first creates the topic without partitions, order or deduplication.',
-      )
-    }
     if (readRelayOptions(folder) === undefined) {
       print(
         '',
@@ -161,7 +154,7 @@ export const init = defineVerb({
       print(
         '',
         `${plan.single!.host} keeps its data. Once it is installed, it requires TLS and a login, which are in ${path.join(options.dir, 'app')}.`,
-        'Run "tsq cluster grow" before applications use the new machines, so that ids and order hold across the cluster.',
+        'Its topics move into the cluster by themselves. Keep applications off the new machines until it is installed.',
       )
     }
   },

@@ -22,7 +22,7 @@ export const drain = defineVerb({
   examples: ['c:4151 --dry-run', 'c:4151'],
   notes: [
     'Another node takes over its schedules, and the settings, channels and pauses of the topics that only it has. The node then refuses publishes, delivers its backlog and exits. The command does not wait for that.',
-    'History and the ids of `dedupe_by` stay in the data path, and the output names them. See [what each operation keeps](../state.md).',
+    'Other nodes take over the replicated topics that it leads. The history and the ids of local topics stay in the data path, and the output names them. See [what each operation keeps](../state.md).',
   ],
   run: (call) =>
     destroyOnCluster(call, {

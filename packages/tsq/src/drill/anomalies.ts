@@ -3,7 +3,7 @@ const SEEN = 1
 const STORED_TWICE = 2
 
 /**
- * Counts what a partitioned topic rules out, from the deliveries alone. Message `n` belongs to key `n % keys`, and is
+ * Counts what a replicated topic rules out, from the deliveries alone. Message `n` belongs to key `n % keys`, and is
  * published after message `n - keys` was acknowledged.
  */
 export class Anomalies {

@@ -25,9 +25,9 @@ export const drill = defineVerb({
     }),
     partitions: integer({
       flag: 'partitions',
-      default: 0,
-      min: 0,
-      doc: 'number of partitions of the topic, which is then ordered and deduplicated; 0 for a local or replicated topic',
+      default: 1,
+      min: 1,
+      doc: 'number of partitions of the topic',
     }),
     ...safetyOptions,
     data: upOptions.data,
@@ -35,9 +35,9 @@ export const drill = defineVerb({
   isDestructive: true,
   examples: ['--dry-run', '--messages=10000 --yes', '--partitions=6'],
   notes: [
-    `It publishes numbered messages to a cluster started with \`${START_CLUSTER}\`. Halfway through, it kills the last nsqd and deletes its data; that nsqd restarts empty and another adopts its backlog.`,
-    'It counts the messages that are missing, stored twice (one message under two message ids) and out of order (first delivered before an earlier message of the same key). With `--partitions` it first waits until that nsqd leads a partition, which can take a minute on a new cluster.',
-    'Without a terminal it requires `--yes`. The exit code is 1 if an acknowledged message is not delivered or, with `--partitions`, if one is stored twice or out of order.',
+    `It publishes numbered messages to a cluster started with \`${START_CLUSTER}\`. Halfway through, it kills the nsqd that leads their topic and deletes its data. That nsqd restarts empty, and another takes the topic over.`,
+    'It counts the messages that are missing, stored twice (one message under two message ids) and out of order (first delivered before an earlier message of the same key).',
+    'Without a terminal it requires `--yes`. The exit code is 1 if an acknowledged message is not delivered, is stored twice or is out of order.',
   ],
   async run({ options }) {
     const dataFolder = path.resolve(options.data)
@@ -46,18 +46,16 @@ export const drill = defineVerb({
       .filter(({ name }) => name.startsWith('nsqd-'))
       .map((daemon) => new ClusterNode(daemon, dataFolder))
     await checkNodes(nodes)
-    const victim = nodes.at(-1)!
-    process.stdout.write(plan(options, nodes, victim))
+    process.stdout.write(plan(options.messages, nodes.length))
     if (options.dryRun) return true
-    if (!options.yes) {
-      if (!isInteractive())
-        throw new Error('cannot ask for confirmation without a terminal; add --yes')
-      await confirm(`Kill ${victim.name} and delete its data?`)
-    }
+    if (!options.yes && !isInteractive())
+      throw new Error('cannot ask for confirmation without a terminal; add --yes')
     const lookupds = state.daemons.filter(({ name }) => name.startsWith('nsqlookupd-'))
     const drillRun = new DrillRun({
       nodes,
-      victim,
+      confirm: async ({ name, folder }) => {
+        if (!options.yes) await confirm(`Kill ${name} and delete its data in ${folder}?`)
+      },
       lookupds: lookupds.map(({ host, http = 0 }) => hostPort(host, http)),
       messages: options.messages,
       partitions: options.partitions,
@@ -82,22 +80,16 @@ async function checkNodes(nodes: readonly ClusterNode[]): Promise<void> {
   }
 }
 
-function plan(
-  { messages, partitions }: { readonly messages: number; readonly partitions: number },
-  nodes: readonly ClusterNode[],
-  victim: ClusterNode,
-): string {
-  const lost = partitions > 0 ? 'partitions' : 'backlog'
-  const how = partitions > 0 ? ', stored once and in order' : ''
+function plan(messages: number, nodeCount: number): string {
   return `
 This drill tests whether messages survive the loss of a machine.
 
-  1. ${grouped(messages)} numbered messages are published to ${nodes.length} nsqds.
-  2. Halfway through, ${victim.name} is killed and its data is deleted: ${victim.folder}
-  3. Another nsqd restores the ${lost} of ${victim.name} from the replica in NATS.
-  4. A consumer checks that every acknowledged message arrives${how}.
+  1. ${grouped(messages)} numbered messages are published to a new topic, through ${nodeCount} nsqds.
+  2. Halfway through, the nsqd that leads the topic is killed and its data is deleted.
+  3. Another nsqd takes the topic over from its replica in NATS.
+  4. A consumer checks that every acknowledged message arrives, stored once and in order.
 
-It takes about a minute. The other topics on ${victim.name} fail over too.
+It takes about a minute. The other replicated topics of that nsqd fail over too, and its local topics are lost.
 
 `
 }

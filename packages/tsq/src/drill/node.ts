@@ -70,7 +70,7 @@ export class ClusterNode {
       return `${this.name} is not replicated; start a cluster with ${START_CLUSTER}`
     }
     if (replication.state === 'open') return undefined
-    return `the replica of ${this.name} is not complete: ${replication.state}; try again in a moment`
+    return `replication is not open on ${this.name}: ${replication.state}; try again in a moment`
   }
 
   async #stats(filter = ''): Promise<unknown> {

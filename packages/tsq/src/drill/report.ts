@@ -69,21 +69,13 @@ function conclusion(tally: Tally, { missing, repeated }: Counts, victim: string)
 }
 
 /** The lines that follow the verdict. */
-export function anomalyLines(
-  { storedTwice, outOfOrder }: Anomalies,
-  isPartitioned: boolean,
-): string {
+export function anomalyLines({ storedTwice, outOfOrder }: Anomalies): string {
   const lines = [
     `stored twice ${grouped(storedTwice)}: messages that arrived under two message ids, after a retried publish.`,
     `out of order ${grouped(outOfOrder)}: messages that first arrived before an earlier one of their key.`,
   ]
-  if (!isPartitioned) {
-    lines.push(
-      'Only a partitioned topic prevents both across nodes; to drill one, add --partitions=6.',
-    )
-  } else if (storedTwice + outOfOrder > 0) {
-    lines.push('THE PARTITIONED TOPIC BROKE ITS GUARANTEES: both counts must be 0.')
-  }
+  if (storedTwice + outOfOrder > 0)
+    lines.push('THE TOPIC BROKE ITS GUARANTEES: both counts must be 0.')
   return `${lines.join('\n')}\n`
 }
 

@@ -34,10 +34,6 @@ export class Tally {
     this.#deliveries[number]!++
   }
 
-  isAckedBy(number: number, node: number): boolean {
-    return this.#nodes[number] === node
-  }
-
   /** @param node its index in the list of nodes; omit it for all nodes. */
   sum(node?: number): Counts {
     let [acked, delivered, repeated] = [0, 0, 0]

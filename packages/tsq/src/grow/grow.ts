@@ -1,6 +1,7 @@
 // `tsq cluster grow`
 
-import type { Admin, AdminResult, GrowOptions } from '@tsq/admin/api'
+import type { Admin, AdminResult } from '@tsq/admin/api'
+import { previewCount } from '@tsq/admin/changes'
 import { defineOptions, duration, integer } from '@tsq/daemon'
 import {
   argument,
@@ -31,7 +32,7 @@ const options = defineOptions({
     default: 1,
     min: 1,
     check: (partitions) => problemsOfSettings({ partitions }, 'topic')[0],
-    doc: 'partition count for the topics that have none yet; a queue can have only one',
+    doc: 'partition count for the named topics that have one; a queue can have only one',
   }),
   maxPauseMs: duration({
     flag: 'max-pause',
@@ -56,67 +57,71 @@ const ifKnown = ({ problems }: PlannedTopic, text: string): string =>
 
 const columns: readonly Column<PlannedTopic>[] = [
   { name: 'TOPIC', of: ({ name }) => name, isText: true },
-  { name: 'REASON', of: ({ reason }) => reason, isText: true },
   { name: 'PENDING', of: (one) => ifKnown(one, String(one.messages)) },
   { name: 'TO COPY', of: (one) => ifKnown(one, formatSize(one.bytes - one.copiedBytes)) },
 ]
 
 export const grow = defineVerb({
   options,
-  args: { topic: repeated(argument('a topic to move; by default all that need partitions'), 0) },
+  args: { topic: repeated(argument('a topic to wait for; by default all replicated ones'), 0) },
   examples: ['--dry-run', '', '--partitions=6 clicks'],
   notes: [
-    'It moves topics from the nodes of a running, replicated cluster into partitions, with their messages, ids, history, dead letters, records, settings and pauses. See [the guide](../../guides/run/growing.md).',
-    'Without names it takes every queue, every topic that sets `order_by`, `dedupe_by`, `retain_for` or `keep_finished`, and the messages that a partitioned topic has outside its partitions. The other topics keep their messages where they are, and all nodes get their channels, settings and pauses.',
-    'It checks all topics first. If a node is down, the nodes disagree on a setting or room is short, it changes nothing and exits with 1, as does a dry run. It then moves one topic at a time, while clients run. If you interrupt it, nsqd still finishes the current topic; repeat it for the rest. A topic that cannot have partitions, as when it is to get several and its channels differ in `order_by`, is left out, and the exit code is 1.',
-    'One partition behaves as one node did. With more, the keys are fixed, a new channel inherits the order, priorities and `max_depth` count in each, and `max_per_key` on each node. An ordered topic gets one partition if it has delayed messages, dead letters or records, or a backlog that does not drain within `--max-pause`.',
+    'The nodes move the logs of a replicated topic to its leader by themselves, as when a single node joins a cluster. This command starts that at once, shows the progress, and ends when all have moved. See [the guide](../../guides/run/growing.md).',
+    'It checks all topics first. If a node is down, the nodes disagree on a setting or room is short, it says so and exits with 1, as does a dry run. You can interrupt and repeat it.',
+    'With `--partitions` it then raises the count of the named topics, as `tsq topic set` does.',
   ],
   async run(call) {
     const follower = call.args.topic.find(followsAnother)
     if (follower !== undefined)
       throw new UsageError(`${follower} moves with the topic that it belongs to; name that instead`)
+    if (call.options.partitions > 1 && call.args.topic.length === 0)
+      throw new UsageError('name the topics that are to get several partitions')
     return onCluster(
       { ...call, options: { ...call.options, wholeCluster: true } },
       (admin) => planAndMove(admin, call, call.args.topic),
       () => [],
-      REQUEST_TIMEOUT_MS,
+      REQUEST_TIMEOUT_MS + (call.options.partitions > 1 ? call.options.maxPauseMs : 0),
     )
   },
 })
 
 async function planAndMove(admin: Admin, call: Call, names: readonly string[]): Promise<Result> {
-  const { partitions, maxPauseMs, dryRun, yes } = call.options
-  const plan = await planGrowth(admin, names, { partitions, maxPauseMs })
-  const result = {
-    ok: plan.problems.length + plan.refusals.length === 0,
-    nodes: [],
-    failed: [],
-    absent: [],
-    dryRun,
-    ...plan,
-  }
+  const { partitions, dryRun, yes } = call.options
+  const plan = await planGrowth(admin, names)
+  const ok = plan.problems.length === 0
+  const result = { ok, nodes: [], failed: [], absent: [], dryRun, ...plan }
   report(call, ...planLines(plan))
-  for (const { name, partitions: count } of partitions > 1 ? plan.topics : []) {
-    if (count > 0 && count !== partitions)
-      call.warn(
-        `${name} keeps its ${counted(count, 'partition')}; to change that, run "tsq topic set ${name} partitions=${partitions}"`,
-      )
-  }
-  for (const text of plan.cautions) call.warn(printable(`warning: ${text}`))
-  for (const problem of [...plan.refusals, ...plan.problems]) call.warn(printable(problem))
-  const count = plan.topics.filter(({ isDone }) => !isDone).length
-  if (dryRun || plan.problems.length > 0 || count + plan.shared.length === 0) {
+  for (const problem of plan.problems) call.warn(printable(problem))
+  const raised = partitions > 1 ? await announceCounts(admin, call, plan.topics) : []
+  if (dryRun || !ok || (raised.length === 0 && plan.topics.every(({ isDone }) => isDone))) {
     report(call, `${dryRun ? 'dry run: ' : ''}nothing was changed`)
     return result
   }
-  if (count > 0 && !yes && isInteractive()) {
-    const final =
-      call.options.partitions > 1
-        ? 'Several partitions make order_by, dedupe_by and dedupe_count final. '
-        : ''
-    await confirm(`${final}Partition ${counted(count, 'topic')}?`)
+  if (raised.length > 0 && !yes && isInteractive())
+    await confirm(`Give ${counted(raised.length, 'topic')} ${partitions} partitions?`)
+  return { ...result, ...(await move(admin, call, plan, raised)) }
+}
+
+/** Says what `--partitions` means for each topic. Returns the names of those whose count it raises. */
+async function announceCounts(
+  admin: Admin,
+  call: Call,
+  topics: readonly PlannedTopic[],
+): Promise<string[]> {
+  const wanted = call.options.partitions
+  const raised: string[] = []
+  for (const { name, partitions } of topics) {
+    if (partitions <= 1) {
+      const { final } = await previewCount(admin, name, { partitions: String(wanted) })
+      if (final !== undefined) call.warn(printable(`note: ${name}: ${final}`))
+      raised.push(name)
+    } else if (partitions !== wanted) {
+      call.warn(
+        `${name} keeps its ${partitions} partitions; to change that, run "tsq topic set ${name} partitions=${wanted}"`,
+      )
+    }
   }
-  return { ...result, ...(await move(admin, call, plan)) }
+  return raised
 }
 
 /** A topic that fails does not keep the others from moving. */
@@ -124,57 +129,50 @@ async function move(
   admin: Admin,
   call: Call,
   plan: GrowthPlan,
+  raised: readonly string[],
 ): Promise<GrowthPlan & { ok: boolean }> {
+  const { partitions, maxPauseMs } = call.options
   const topics = [...plan.topics]
   const warnings = [...plan.warnings]
   const problems: string[] = []
-  const fail = (name: string, message: string): void => {
-    problems.push(`${name}: ${message}`)
-    call.warn(printable(`${name}: ${message}`))
+  const succeeded = (name: string, { ok, failed, warnings: notes }: AdminResult): boolean => {
+    warnings.push(...notes)
+    for (const message of new Set(failed.map((one) => one.message))) {
+      problems.push(`${name}: ${message}`)
+      call.warn(printable(`${name}: ${message}`))
+    }
+    return ok
   }
   for (const [i, topic] of plan.topics.entries()) {
-    if (topic.isDone) continue
     const { name } = topic
-    const wanted: GrowOptions = {
-      partitions: topic.partitions === 0 ? call.options.partitions : undefined,
-      maxPauseMs: call.options.maxPauseMs,
-    }
-    const result = await withProgress((show) =>
+    const isRaised = raised.includes(name)
+    if (topic.isDone && !isRaised) continue
+    const moved = await withProgress((show) =>
       admin.growTopic(name, {
-        ...wanted,
+        maxPauseMs,
         onProgress: ({ bytes, copiedBytes }) =>
           show({ topic: name, doneBytes: copiedBytes, totalBytes: bytes }),
       }),
     )
-    warnings.push(...result.warnings)
-    for (const { partitions } of result.nodes) {
-      topics[i] = { ...topic, isDone: true, partitions, copiedBytes: topic.bytes }
-      report(call, `${name}: OK, ${counted(partitions, 'partition')}`)
+    if (!succeeded(name, moved)) continue
+    const count = moved.nodes[0]!.partitions
+    topics[i] = { ...topic, isDone: true, partitions: count, copiedBytes: topic.bytes }
+    if (isRaised) {
+      if (!succeeded(name, await admin.setTopicSettings(name, { partitions }, { maxPauseMs })))
+        continue
+      topics[i] = { ...topics[i], partitions }
     }
-    for (const { message } of result.failed) fail(name, message)
+    report(call, `${name}: OK${isRaised ? `, ${partitions} partitions` : ''}`)
   }
-  const left = topics.filter(({ isDone }) => !isDone).map(({ name }) => name)
-  for (const name of plan.shared) {
-    const { failed } = await admin.growTopic(name, { partitions: 0 })
-    for (const { message } of failed) fail(name, message)
-    if (failed.length > 0) left.push(name)
-  }
-  if (left.length > 0) call.warn(`not finished: ${left.join(', ')}; repeat the command`)
-  return { ...plan, ok: left.length + plan.refusals.length === 0, topics, warnings, problems }
+  if (problems.length > 0) call.warn('not finished; remove the cause, and repeat the command')
+  return { ok: problems.length === 0, topics, warnings, problems }
 }
 
-function planLines({ topics, skipped, shared, refusals, problems }: GrowthPlan): string[] {
+function planLines({ topics }: GrowthPlan): string[] {
   const moving = topics.filter(({ isDone }) => !isDone)
-  const done = topics.filter(({ isDone }) => isDone).map(({ name }) => name)
   const lines = moving.length === 0 ? [] : tableLines(columns, moving, plain)
-  if (topics.length + refusals.length + problems.length === 0)
-    lines.push('no topic needs partitions')
-  if (done.length > 0) lines.push(`already in partitions: ${done.join(', ')}`)
-  if (skipped.length > 0)
-    lines.push(`left on their nodes, unless you name them: ${skipped.join(', ')}`)
-  if (shared.length > 0)
-    lines.push(`all nodes get the channels, settings and pauses of: ${shared.join(', ')}`)
-  return lines
+  const done = topics.length - moving.length
+  return done === 0 ? lines : [...lines, `nothing is left to move of ${counted(done, 'topic')}`]
 }
 
 function report(call: Call, ...lines: readonly string[]): void {

@@ -10,6 +10,7 @@ import {
   type NodeReport,
   partlyReplicatedTopics,
   STANDBY_LAG_MS,
+  withoutDrained,
 } from '@tsq/admin'
 
 import { hostOf, survivorCaveats, survivorReasons } from './survivors.ts'
@@ -31,8 +32,7 @@ const AT_ANY_LEVEL: Reasons = {
   ADDRESS_SHARED: 'several nodes share an address',
   NOT_REGISTERED: 'nsqlookupd does not list everything',
   DRAINING: 'a node is draining',
-  HANDOVER: 'a partition is being handed over',
-  INITIAL_SYNC: 'some messages are not replicated yet',
+  HANDOVER: 'a leader is handing over',
   NODE_SLOW: 'a node is slow',
 }
 
@@ -56,11 +56,9 @@ const UNLESS_NOTICE: Reasons = {
   NATS_ALMOST_FULL: 'the disk of a NATS server is nearly full',
   STREAM_DAMAGED: 'NATS has lost messages',
   STRANDED_COPY: 'NATS has lost messages',
-  ADOPTION: 'a backlog is not adopted yet',
-  NOT_ADOPTED: 'a backlog is not adopted yet',
-  NO_LEADER: 'a partition is not served',
-  PARTITION_STALLED: 'a partition is not served',
-  SHARD_UNREADABLE: 'a partition is not served',
+  NO_LEADER: 'a topic is not served',
+  PARTITION_STALLED: 'a topic is not served',
+  SHARD_UNREADABLE: 'a topic is not served',
   RESIZING: 'a partition count is changing',
   RESTORING: 'a restore is unfinished',
   TOPIC_MISSING: 'a node lacks a topic that was created for all nodes',
@@ -86,6 +84,7 @@ export function okToStopOf(
       return AT_ANY_LEVEL[code] ?? (isSerious ? UNLESS_NOTICE[code] : undefined) ?? []
     }),
     ...(nodes.length > 1 && nodes.some(awaitsStandby) ? ['a standby has not caught up'] : []),
+    ...nodes.flatMap(moveReasons),
     ...nodes.flatMap(lastingReasons),
   ])
   // A node that is still starting has not seen the others yet.
@@ -96,6 +95,18 @@ export function okToStopOf(
     reasons: [...reasons],
     caveats: ok ? [...caveatsOf(nodes, findings), ...survivorCaveats(nodes, lookupdCount)] : [],
   }
+}
+
+/** A topic that waits in the stream of a running node is as safe as ever, and a restart may be what it waits for. */
+function moveReasons({ replication }: NodeReport): string[] {
+  if (replication === undefined) return []
+  const { silent, adopted } = withoutDrained(replication)
+  const isUnclaimed =
+    silent.some(({ why }) => why !== 'damaged') || adopted.some(({ state }) => state === 'reading')
+  return [
+    ...(replication.without_copy_bytes > 0 ? ['some messages are not replicated yet'] : []),
+    ...(isUnclaimed ? ['the stream of an absent node is not restored yet'] : []),
+  ]
 }
 
 function lastingReasons({ address, node }: NodeReport): string[] {

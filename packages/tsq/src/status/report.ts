@@ -51,12 +51,12 @@ export interface NodeStatus {
   /** How far its clock is ahead of this machine's. */
   readonly clockAheadMs: number | null
   readonly diskFreeBytes: number | null
-  /** The state of its replica stream. */
+  /** The state of its replication. */
   readonly replication: string | null
 }
 
 export interface NatsStatus {
-  /** The fewest servers, of three, that can acknowledge the writes to a node's stream, a shard or the catalog. Null if no node knows. */
+  /** The fewest servers, of three, that can acknowledge the writes to any stream. Null if no node knows. */
   readonly availableServers: number | null
   readonly unavailableServers: readonly string[]
   /** The time since NATS last listed its replicas to a node. NATS itself takes some seconds to miss a server. Null if unknown. */
@@ -117,7 +117,7 @@ export function reportOf(
   const nats = natsStatus(nodes)
   const silent = [...new Set([...unreachable.map(({ node }) => node), ...absent])]
   const departed = cluster?.departed ?? []
-  // In a replicated cluster, a node that still has a replica stream is among the silent ones. The
+  // In a replicated cluster, a node that is expected back is among the silent ones. The
   // others depend on no further node, so one that was replaced must not hold up their restarts.
   const awaited = nats === null ? [...silent, ...departed] : silent
   const missing = [...silent, ...departed, ...(nats?.unavailableServers ?? [])]

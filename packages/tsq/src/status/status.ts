@@ -29,7 +29,7 @@ const options = defineOptions({
   allNotices: boolean({
     flag: 'all',
     default: false,
-    doc: 'print every node, partitioned topic and notice; by default long lists and similar notices are summed up',
+    doc: 'print every node, replicated topic and notice; by default long lists and similar notices are summed up',
   }),
 })
 
@@ -41,7 +41,7 @@ export const status = defineVerb({
     '--lookupd-http-address=lookup1:4161 --check',
   ],
   notes: [
-    'It lists the nodes, NATS and the leaders of partitions, then every problem with its cause and the next step. Without an address or `--data`, it shows the cluster of `tsq up` in this folder, or else the one in `TSQ_CLI_*`, in the connection file or on the default ports of this machine.',
+    'It lists the nodes, NATS and the leaders of replicated topics, then every problem with its cause and the next step. Without an address or `--data`, it shows the cluster of `tsq up` in this folder, or else the one in `TSQ_CLI_*`, in the connection file or on the default ports of this machine.',
     'The last line starts with `healthy` only if there is no error or warning, every known node has answered, nothing was left unchecked and nothing keeps failing. The line before it has the answer of [`tsq ok-to-stop`](tsq-ok-to-stop.md).',
     'The exit code is 1 if there is an error or a warning, and 0 if there are only notices.',
     'With `--check`, the exit code is 0 only if the last line would start with `healthy`, and nothing is printed then, unless you add `--json`.',

@@ -10,10 +10,10 @@ export function survivorReasons(all: readonly NodeReport[]): string[] {
   const dependent = nodes.filter(dependsOnOneServer)
   const unknown = nodes.filter((node) => nodes.length > 1 && peersOf(node, nodes).length === 0)
   const tooLarge = nodes.filter((node) => {
-    const adopters = adoptersOf(node, nodes)
+    const peers = peersOf(node, nodes)
     const hasRoom = (other: NodeReport): boolean =>
       (other.replication!.adoption_room_bytes ?? freeBytesOf(other)) >= largestStreamOf(node)
-    return adopters.length > 0 && !adopters.some(hasRoom)
+    return largestStreamOf(node) > 0 && peers.length > 0 && !peers.some(hasRoom)
   })
   const irreplaceable = nodes.filter((node) => !canMoveShards(node, nodes))
   return [
@@ -21,12 +21,12 @@ export function survivorReasons(all: readonly NodeReport[]): string[] {
     ...about(
       unknown,
       (names) =>
-        `no other node sees the replica stream of ${names} yet (if that lasts, compare --replicate-to and --cluster-name)`,
+        `no other node sees ${names} yet (if that lasts, compare --replicate-to and --cluster-name)`,
     ),
     ...about(tooLarge, (names) => `no other node has room for the backlog of ${names}`),
     ...about(
       irreplaceable,
-      (names) => `the other nodes are tombstoned or lack the room for the partitions of ${names}`,
+      (names) => `the other nodes are tombstoned or lack the room for the topics of ${names}`,
     ),
   ]
 }
@@ -35,10 +35,11 @@ function freeBytesOf({ node }: NodeReport): number {
   return node?.disk_free_bytes ?? Infinity
 }
 
-/** The streams that a node has adopted need a new adopter too. */
+/** Of the streams from 0.9.0 that a node has, which another node would have to restore. */
 function largestStreamOf({ replication }: NodeReport): number {
-  const adopted = replication!.adopted.filter(({ state }) => state !== 'settled')
-  return Math.max(replication!.bytes, ...adopted.map(({ bytes }) => bytes))
+  const { home, bytes, own_stream_bytes: ownBytes = home ? bytes : 0, adopted } = replication!
+  const restored = adopted.filter(({ state }) => state !== 'settled')
+  return Math.max(ownBytes, ...restored.map((one) => one.bytes))
 }
 
 /** Successors are chosen by their load and not by their room, so each must fit its share of the largest shards. */
@@ -56,14 +57,8 @@ function canMoveShards(node: NodeReport, nodes: readonly NodeReport[]): boolean 
 
 /** What the operator has chosen to do without. */
 export function survivorCaveats(nodes: readonly NodeReport[], lookupdCount: number): string[] {
-  const unadopted = nodes.filter(
-    (node) => node.replication !== undefined && adoptersOf(node, nodes).length === 0,
-  )
   const hasOneLookupd = lookupdCount === 1 && nodes.some(({ gossip }) => gossip === undefined)
-  return [
-    ...about(unadopted, (names) => `no other node adopts the backlog of ${names}`),
-    ...(hasOneLookupd ? ['only one nsqlookupd was asked, and consumers need one that runs'] : []),
-  ]
+  return hasOneLookupd ? ['only one nsqlookupd was asked, and consumers need one that runs'] : []
 }
 
 export function hostOf(address: string): string {
@@ -82,15 +77,14 @@ function dependsOnOneServer({ address, replication }: NodeReport): boolean {
   return host !== hostOf(address) && !OWN_MACHINE.has(host)
 }
 
-/** The nodes that see this one's replica stream. */
+/** The nodes that see this one. A node of 0.9.0 reports only those with a stream, so one without is asked itself. */
 function peersOf(node: NodeReport, nodes: readonly NodeReport[]): NodeReport[] {
+  const isStreamless = node.replication!.home === null
   return nodes.filter(
-    (other) =>
-      other !== node &&
-      other.replication?.peers?.some(({ address }) => address === node.address) === true,
+    (other) => other !== node && (sees(other, node) || (isStreamless && sees(node, other))),
   )
 }
 
-function adoptersOf(node: NodeReport, nodes: readonly NodeReport[]): NodeReport[] {
-  return peersOf(node, nodes)
+function sees({ replication }: NodeReport, other: NodeReport): boolean {
+  return replication!.peers?.some(({ address }) => address === other.address) === true
 }

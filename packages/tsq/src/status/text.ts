@@ -1,6 +1,6 @@
 // `tsq status` for a terminal.
 
-import { listed } from '@tsq/admin'
+import { isUndivided, listed } from '@tsq/admin'
 import { alignColumns } from '@tsq/daemon/command'
 import { formatDuration, formatSize } from '@tsq/protocol'
 
@@ -31,6 +31,9 @@ export function reportLines(report: Report, showsAll = false): string[] {
   const minor = findings
     .filter((one) => !isSerious(one))
     .toSorted((a, b) => Number(b.failsCheck === true) - Number(a.failsCheck === true))
+  const layouts = [...Map.groupBy(partitions, ({ topic }) => topic).values()]
+  const undivided = layouts.filter(isUndivided).map((all) => all.find(({ retired }) => !retired)!)
+  const divided = layouts.filter((all) => !isUndivided(all)).flat()
   const maxReasons = showsAll ? Infinity : MAX_REASONS
   const sections = [
     alignColumns(daemons.map(daemonRow)),
@@ -44,7 +47,8 @@ export function reportLines(report: Report, showsAll = false): string[] {
       ...(nats === null ? [] : [natsLine(nats)]),
     ],
     nats === null || nats.servers.length === 0 ? [] : serverTable(nats),
-    partitions.length === 0 ? [] : leaderTable(partitions, showsAll),
+    leaderLines(undivided, showsAll),
+    divided.length === 0 ? [] : leaderTable(divided, showsAll),
     ...serious.map(findingLines),
     ...(showsAll ? minor.map(findingLines) : [noticeLines(minor, serious.length > 0)]),
     [
@@ -71,10 +75,7 @@ function findingLines({ level, cause, next }: Findings[number]): string[] {
 }
 
 /** The notices of one code share a line. Logged lines have nothing else in common, so the first few get their own. */
-function noticeLines(all: Findings, hasProblems: boolean): string[] {
-  // What has become of a failed node's messages matters most when there is much else to report.
-  const adoptions = all.filter(({ code, level }) => code === 'ADOPTION' && level === 'notice')
-  const notices = all.filter((one) => !adoptions.includes(one))
+function noticeLines(notices: Findings, hasProblems: boolean): string[] {
   const logged = notices.filter(({ code }) => code === 'PROBLEM_LOGGED').slice(0, MAX_NOTICES)
   const kinds = [
     ...Map.groupBy(notices, (one) => (logged.includes(one) ? one.cause : one.code)).values(),
@@ -93,7 +94,7 @@ function noticeLines(all: Findings, hasProblems: boolean): string[] {
   if (hidden.length > 0) lines.push(`not shown: ${hidden.join(', ')}`)
   if (!hasRoom || shown.length < notices.length)
     lines.push('To see every notice with its advice, add --all.')
-  return [...adoptions.flatMap(findingLines), ...lines]
+  return lines
 }
 
 function nodeLines({ nodes, daemons }: Report, showsAll: boolean): string[] {
@@ -130,7 +131,7 @@ function nodeTable(nodes: readonly NodeStatus[], showsHealth: boolean): string[]
       upMs === null ? '-' : formatDuration(Math.round(upMs / 1_000) * 1_000),
       ms === null ? '-' : clockText(ms),
       diskFreeBytes === null ? '-' : formatSize(diskFreeBytes),
-      replication === 'stating' ? 'initial sync' : (replication ?? '-'),
+      replication === 'stating' ? 'copying' : (replication ?? '-'),
     ],
   )
   const table = [['NODE', 'HEALTH', 'UP', 'CLOCK', 'DISK-FREE', 'REPLICATION'], ...rows]
@@ -187,6 +188,14 @@ function serverTable({ servers }: NatsStatus): string[] {
   return alignColumns([['SERVER', 'VERSION', 'SYNCS', 'STORAGE-FREE', 'CHECKED'], ...rows])
 }
 
+/** For the topics with one partition. */
+function leaderLines(topics: readonly PartitionStatus[], showsAll: boolean): string[] {
+  if (topics.length === 0) return []
+  if (!showsAll) return [`leaders of ${counted(topics.length, 'topic')}: ${leadersText(topics)}`]
+  const rows = topics.map(({ topic, leader }) => [topic, leader ?? 'none'])
+  return alignColumns([['TOPIC', 'LEADER'], ...rows])
+}
+
 function leaderTable(partitions: readonly PartitionStatus[], showsAll: boolean): string[] {
   const topics = [...new Set(partitions.map(({ topic }) => topic))]
   const rows =
@@ -230,12 +239,16 @@ function shortened(parts: readonly string[], max: number): string {
   return [...parts.slice(0, max), ...rest].join('; ')
 }
 
-function leaderRow(name: string, some: readonly PartitionStatus[]): string[] {
-  const leaders = some.map(({ leader }) => leader ?? 'none')
-  const counts = [...new Set(leaders)]
+function leadersText(some: readonly PartitionStatus[]): string {
+  const led = Map.groupBy(some, ({ leader }) => leader ?? 'none')
+  return [...led.keys()]
     .toSorted()
-    .map((leader) => `${leader} (${leaders.filter((one) => one === leader).length})`)
+    .map((leader) => `${leader} (${led.get(leader)!.length})`)
+    .join(', ')
+}
+
+function leaderRow(name: string, some: readonly PartitionStatus[]): string[] {
   const retired = some.filter((one) => one.retired).length
   const count = `${some.length - retired}${retired > 0 ? ` + ${retired} retired` : ''}`
-  return [name, count, counts.join(', ')]
+  return [name, count, leadersText(some)]
 }

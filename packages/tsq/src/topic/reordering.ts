@@ -32,7 +32,7 @@ export async function confirmReordering(
   const effect = `new messages could overtake the ${backlog} of topic ${topic}`
   if (isInteractive()) return confirm(`${effect}. Partition it all the same?`)
   throw new Error(
-    `nothing was changed, because ${effect}. Let consumers catch up, or run "tsq cluster grow ${topic}", which keeps the order. To accept it, add --yes`,
+    `nothing was changed, because ${effect}. Let consumers catch up, or wait until the topic has moved to its leader, which keeps the order. To accept it, add --yes`,
   )
 }
 

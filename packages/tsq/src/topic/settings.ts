@@ -1,5 +1,6 @@
 // `tsq topic show|set|unset` and `tsq channel show|set|unset`
 
+import { isUndivided } from '@tsq/admin'
 import {
   type Admin,
   AdminError,
@@ -80,7 +81,9 @@ export const showTopic = defineVerb({
   options: clusterOptions,
   args: topicArgs,
   examples: ['orders'],
-  notes: ["For a partitioned topic it also lists each partition's leader, backlog and lag."],
+  notes: [
+    "It also shows the leader of a replicated topic. With several partitions, it lists each one's leader, backlog and lag.",
+  ],
   run: (call) =>
     onCluster(
       call,
@@ -203,7 +206,7 @@ function coverageLines({ nodes, unlisted }: SettingsResult): string[] {
   return unlisted === undefined || all.size === 1 ? lines : [...lines, NOT_COVERED]
 }
 
-/** Any node delivers all messages of a partitioned topic, so only other topics need the note. */
+/** Any node delivers all messages of a replicated topic, so only other topics need the note. */
 function listingNotes(topic: string, { nodes, newlyListed = [] }: SettingsResult): string[] {
   const count = newlyListed.length
   if (count < 2 || nodes.some(({ settings }) => Number(settings['partitions']) > 0)) return []
@@ -290,6 +293,8 @@ function keyLines(keys: readonly KeyBacklog[] = []): string[] {
 }
 
 function partitionLines(partitions: readonly PartitionSummary[] = []): string[] {
+  if (isUndivided(partitions))
+    return [`leader: ${partitions.find(({ retired }) => !retired)!.leader ?? 'none'}`]
   return partitions.length === 0 ? [] : ['', ...tableLines(partitionColumns, partitions, plain)]
 }
 
@@ -313,7 +318,8 @@ function describe({ nodes, absent }: AdminResult<EffectiveSettings>): string[] {
 
 function linesOf({ settings, own, from, channels, damaged, inEffect }: ShownSettings): string[] {
   const rows = Object.entries(settings).map(([name, value]) => {
-    const isOwn = Object.hasOwn(own, name)
+    // Every replicated topic has one partition, without anybody setting it.
+    const isOwn = Object.hasOwn(own, name) && !(name === 'partitions' && value === '1')
     const hides = isOwn && own[name] !== value ? `, in place of ${own[name]}` : ''
     const source = isOwn && hides === '' ? 'set here' : from[name]
     return [name, escaped(`${value || '-'}${source === undefined ? '' : `  (${source}${hides})`}`)]

@@ -6,6 +6,7 @@ import { Producer } from '@tsq/client'
 import { TempFolder } from '@tsq/testing'
 
 import { applyAtStart } from '../../src/apply/apply.ts'
+import { NatsWorld } from '../matrix/nats-world.ts'
 import { readTopology } from '../../src/apply/topology.ts'
 import { openBroker } from '../../src/open-broker.ts'
 import { PlainWorld } from '../matrix/plain-world.ts'
@@ -203,7 +204,7 @@ test('openBroker leaves out only what would discard messages', async (t) => {
 })
 
 for (const isAtStart of [false, true]) {
-  test(`the first partitions keep the order of a backlog${isAtStart ? ', at a start' : ''}`, async (t) => {
+  test(`further partitions keep the order of a backlog${isAtStart ? ', at a start' : ''}`, async (t) => {
     const world = await start(t, 'replicated')
     const before =
       '[topics.shop]\npartitions = 0\norder_by = "json:/order"\n[topics.shop.channels.c]'
@@ -212,7 +213,11 @@ for (const isAtStart of [false, true]) {
     for (let order = 0; order < 4; order++)
       await world.http(world.nodes[0]!, 'POST', '/pub?topic=shop', JSON.stringify({ order }))
     const file = fileWith(t, after)
-    await expectFailure(world, `apply --dry-run ${file}`, /one partition.*c has ordered messages/)
+    await expectFailure(
+      world,
+      `apply --dry-run ${file}`,
+      /will fail: channel c has ordered messages/,
+    )
     const refusal = /partitions is unchanged: channel c .*no consumer/
     if (isAtStart) {
       const options = { nsqd: world.nodes[0]!.address, wholeCluster: true }
@@ -220,7 +225,7 @@ for (const isAtStart of [false, true]) {
     } else {
       await expectFailure(world, `apply --max-pause=1s ${file}`, refusal)
     }
-    assert.match(await world.must('export'), /partitions = "?1/)
+    assert.doesNotMatch(await world.must('export'), /partitions/)
     assert.deepEqual(await depths(world), { c: 4 })
     await world.must('channel empty shop c')
     await world.must(`apply ${file}`)
@@ -228,19 +233,17 @@ for (const isAtStart of [false, true]) {
   })
 }
 
-test('a file without changes still names an ordered topic that has no partitions', async (t) => {
-  const world = await start(t, 'replicated')
-  await world.must('topic create shop')
-  const ordered = '[topics.shop]\norder_by = "json:/order"\n'
-  await world.must(`apply ${fileWith(t, ordered)}`)
-  const warns = async (text: string): Promise<boolean> =>
-    (await world.run(`apply --dry-run ${fileWith(t, text)}`)).text.includes(
-      'Run "tsq cluster grow shop"',
-    )
-  assert.equal(await warns(ordered), true)
-  assert.equal(await warns(`${ordered}partitions = 2`), false)
-  await world.must('topic set shop partitions=0')
-  assert.equal(await warns(ordered), false)
+test('during an upgrade, a count of partitions waits for an ordered backlog', async (t) => {
+  const world = await NatsWorld.start(t, 'replicated', true)
+  await world.must('channel create shop c')
+  await world.must('topic set shop order_by=json:/order')
+  await world.http(world.first, 'POST', '/pub?topic=shop', '{"order":1}')
+  const file = fileWith(t, '[topics.shop]\npartitions = 2\norder_by = "json:/order"\n')
+  await expectFailure(
+    world,
+    `apply ${file}`,
+    /partitions is unchanged: new messages could overtake/,
+  )
 })
 
 test('publishes are not paused for a change of partitions that cannot succeed', async (t) => {

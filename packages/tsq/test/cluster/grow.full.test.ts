@@ -6,15 +6,17 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test, type TestContext } from 'node:test'
 
-import { Admin } from '@tsq/admin/api'
-
 import type { GrowthPlan } from '../../src/grow/plan.ts'
 import { NatsWorld } from '../matrix/nats-world.ts'
 import { startNsqd, tsq } from '../support/tsq.ts'
 
-/** Each topic has a message on the first node. The command is given only the second. */
-async function setUp(t: TestContext, topics: readonly string[]) {
-  const world = await NatsWorld.start(t, 'replicated')
+/**
+ * Each topic has a message on the first node. The command is given only the second.
+ *
+ * @param isReleased whether the nodes play 0.9.0, and so move nothing by themselves.
+ */
+async function setUp(t: TestContext, topics: readonly string[], isReleased = true) {
+  const world = await NatsWorld.start(t, 'replicated', isReleased)
   for (const topic of topics) {
     await world.must(`channel create ${topic} c`)
     await world.http(world.first, 'POST', `/pub?topic=${topic}`, '{"id":1}')
@@ -23,42 +25,35 @@ async function setUp(t: TestContext, topics: readonly string[]) {
     world.run(`cluster grow --nsqd-http-address=${world.nodes[1]!.address} ${words}`)
   const plan = async (): Promise<string[]> => {
     const found = JSON.parse((await grow('--dry-run --json')).out) as GrowthPlan
-    return found.topics.map(({ name, reason, partitions }) => `${name} ${reason} ${partitions}`)
+    return found.topics.map(({ name, partitions }) => `${name} ${partitions}`)
   }
   return { world, grow, plan }
 }
 
-test('it moves the topics that rely on ids, order or history, and others by name', async (t) => {
-  const { world, grow, plan } = await setUp(t, ['a', 'b', 'c', 'd', 'plain'])
-  await world.must('topic set a dedupe_by=id track_ids=yes')
-  await world.must('channel set b c order_by=key')
-  await world.must('topic set c dedupe_by=json:/id')
-  await world.must('topic set d retain_for=1d')
-  await world.must('channel set plain c order_by=off max_attempts=3')
-  assert.match((await grow('--dry-run')).out, /^a +queue +1 [^]*name them: plain\ndry run/m)
-  assert.deepEqual(await plan(), ['a queue 0', 'b order 0', 'c ids 0', 'd history 0'])
-
-  const { code, text } = await grow('--partitions=3')
+test('it ends when all replicated topics have moved', async (t) => {
+  const { grow, plan } = await setUp(t, ['a', 'b'])
+  assert.match((await grow('--dry-run')).out, /^a +1 .*\nb +1 .*\ndry run/m)
+  assert.deepEqual(await plan(), ['a 0', 'b 0'])
+  const { code, text } = await grow()
   assert.equal(code, 0, text)
-  // Nobody consumes the ordered backlog.
-  assert.match(text, /^b: OK, 1 partition$[^]*warning: /m)
-  assert.match((await grow('--partitions=2 a plain')).text, /plain: OK[^]*a keeps its 3 partitions/)
-  assert.match(
-    (await grow()).text,
-    /^already in partitions: a, b, c, d, plain\nnothing was changed/,
-  )
-  assert.deepEqual(await plan(), [
-    'a queue 3',
-    'b order 1',
-    'c ids 3',
-    'd history 3',
-    'plain partitioned 2',
-  ])
+  assert.match(text, /^a: OK\nb: OK$/m)
+  assert.match((await grow()).text, /^nothing is left to move of 2 topics\nnothing was changed/)
 })
 
-test('a problem of one topic, a mistyped name or a stopped node leaves all topics as they are', async (t) => {
-  const { world, grow, plan } = await setUp(t, ['a', 'b'])
-  for (const topic of ['a', 'b']) await world.must(`topic set ${topic} retain_for=1d`)
+test('it raises the count of the named topics that have their leader', async (t) => {
+  const { world, grow, plan } = await setUp(t, ['a', 'ordered', 'other'], false)
+  await world.must('topic set ordered order_by=json:/id')
+  assert.match((await grow('--partitions=3')).text, /name the topics/)
+  const { code, text } = await grow('--partitions=3 --max-pause=1s ordered a')
+  // Nobody consumes the ordered backlog.
+  assert.equal(code, 1, text)
+  assert.match(text, /^a: OK, 3 partitions$[^]*become final[^]*ordered: .*\n.*not finished/m)
+  assert.match((await grow('--partitions=2 a')).text, /a keeps its 3 partitions/)
+  assert.deepEqual(await plan(), ['a 3', 'ordered 1', 'other 1'])
+})
+
+test('it says what keeps a topic from moving', async (t) => {
+  const { world, grow } = await setUp(t, ['a', 'b'])
   await world.http(world.nodes[1]!, 'POST', '/pub?topic=b', 'x')
   await world.http(world.first, 'POST', '/channel/pause?topic=b&channel=c&cluster=false')
   const refuses = async (words: string, exitCode: number, reason: RegExp): Promise<void> => {
@@ -70,72 +65,24 @@ test('a problem of one topic, a mistyped name or a stopped node leaves all topic
     await refuses(words, 1, /b: the nodes disagree.* not paused on /)
   await refuses('a typo', 1, /no nsqd has topic typo/)
   await refuses('a a.c.dead', 2, /moves with the topic/)
-  await refuses('--partitions=13', 2, /12/)
+  await refuses('--partitions=13 a', 2, /12/)
   await world.stop(world.nodes[0]!)
-  await refuses('a', 1, /named +\? [^]*node1\S* (is down|did not answer)/)
+  await refuses('a', 1, /^a +\? [^]*node1\S* (is down|did not answer)/m)
   await refuses('', 1, /nothing was changed/)
-  await world.restart(world.nodes[0]!)
-  assert.deepEqual(await plan(), ['a history 0', 'b history 0'])
 })
 
-test('the other nodes get the configuration of the topics that stay', async (t) => {
-  const { world, grow } = await setUp(t, ['jobs'])
-  const local = (method: string, target: string, values?: object) =>
-    world.http(world.first, method, `${target}&cluster=false`, values && JSON.stringify(values))
-  await world.must('topic set jobs retain_for=1d fair_by=key max_per_key=1')
-  for (const topic of ['plain', 'two']) {
-    await world.http(world.first, 'POST', `/pub?topic=${topic}`, '{}')
-    for (const channel of ['a', 'b'])
-      await local('POST', `/channel/create?topic=${topic}&channel=${channel}`)
-  }
-  await local('PUT', '/topic/settings?topic=plain', { max_attempts: 3 })
-  await local('POST', '/channel/pause?topic=plain&channel=b')
-  for (const channel of ['a', 'b'])
-    await local('PUT', `/topic/settings?topic=two&channel=${channel}`, {
-      order_by: `json:/${channel}`,
-    })
-  const { broker } = world.nodes[1]!.process
-  assert.match(
-    (await grow('--dry-run --partitions=2')).text,
-    /jobs: max_per_key will count on each node/,
-  )
-  assert.equal(broker.find('plain'), undefined)
-
-  const several = await grow('--dry-run --partitions=2 two')
-  assert.equal(several.code, 1, several.text)
-  assert.match(several.text, /two: INVALID_SETTING partitions: channel b has order_by/)
-
-  const { code, text } = await grow()
-  assert.equal(code, 0, text)
-  assert.match(text, /pauses of: plain\njobs: OK[^]*two: OK, 1 partition/)
-  const { channels, settings } = broker.find('plain')!
-  const states = Array.from(channels.values(), ({ name, isPaused }) => `${name} ${isPaused}`)
-  assert.deepEqual([states, settings.view().own], [['a false', 'b true'], { max_attempts: 3 }])
-  assert.match((await grow()).text, /nothing was changed/)
-})
-
-test('afterwards a declaration misses no messages of the first machine', async (t) => {
-  const { world, grow } = await setUp(t, ['a'])
-  await world.add()
-  await grow('a')
-  await world.stop(world.nodes[0]!)
-  const admin = new Admin({ nsqd: world.running.map(({ address }) => address), wholeCluster: true })
-  t.after(() => admin.close())
-  const { warnings } = await admin.declare('a', 'c', { settings: { max_attempts: 3 } })
-  assert.match(warnings.join(), /^skipped \S+, which the change does not need$/)
-})
-
-test('status counts the log of a second node apart from the one partition', async (t) => {
+test('a topic with the log of a second node looks like any other', async (t) => {
   const { world, grow } = await setUp(t, ['a'])
   await world.http(world.nodes[1]!, 'POST', '/pub?topic=a', 'x')
-  assert.match((await grow('a')).text, /a: OK, 1 partition/)
+  assert.match((await grow('a')).text, /a: OK/)
   const { out } = await tsq('status', `--nsqd-http-address=${world.nodes[0]!.address}`)
-  assert.match(out, /^a +1 \+ 1 retired /m)
+  assert.match(out, /^leaders of 1 topic: /m)
+  assert.doesNotMatch(out, /partition/i)
+  assert.match(await world.must('topic show a'), /^ +partitions +1$[^]*^leader: node/m)
 })
 
 test('a discovery address that is down does not stop it', async (t) => {
   const { world } = await setUp(t, ['a'])
-  await world.must('topic set a retain_for=1d')
   const producers = world.nodes.map(({ address }) => {
     const port = Number(address.split(':')[1])
     return {

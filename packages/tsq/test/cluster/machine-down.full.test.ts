@@ -51,11 +51,7 @@ for (const mode of ['partitioned', 'replicated'] as const) {
       const options = await optionsFor(t, running, `127.0.0.1:${await findFreePort()}`)
       using admin = new Admin({ ...options, wholeCluster: true, requestTimeoutMs: 120_000 })
 
-      // Nobody can count what the limit would discard of the stopped node's own messages.
-      const discard = mode === 'replicated'
-      if (discard)
-        await assert.rejects(admin.setTopicSettings('t', { ttl: '2d' }), { code: 'WOULD_DISCARD' })
-      await admin.setTopicSettings('t', { ttl: '2d' }, { discard })
+      await admin.setTopicSettings('t', { ttl: '2d' })
       await admin.createChannel('t', 'new')
       await admin.setChannelSettings('t', 'new', { max_attempts: 3 })
       await admin.pauseChannel('t', 'new')
@@ -69,18 +65,12 @@ for (const mode of ['partitioned', 'replicated'] as const) {
       await admin.setTopicSettings('configured', { ttl: '1h' })
       await admin.createChannel('deleted', 'c')
       await admin.deleteTopic('deleted')
-      if (mode === 'partitioned') {
-        await world.http(world.running[0]!, 'POST', '/pub?topic=t', 'x')
-        assert.equal((await admin.emptyChannel('t', 'c')).messages, 1)
-        assert.equal((await admin.seek('t', 'c', 'beginning')).messages, 1)
-        assert.equal((await admin.copyChannel('t', 'c', 'copy')).messages, 1)
-        assert.equal((await admin.createChannel('t', 'replay', { from: 'beginning' })).messages, 1)
-        await admin.emptyTopic('t')
-      } else {
-        // The stopped node has positions of its own.
-        await assert.rejects(admin.emptyChannel('t', 'c'), { code: 'INCOMPLETE' })
-        await assert.rejects(admin.seek('t', 'c', 'beginning'), { code: 'INCOMPLETE' })
-      }
+      await world.http(world.running[0]!, 'POST', '/pub?topic=t', 'x')
+      assert.equal((await admin.emptyChannel('t', 'c')).messages, 1)
+      assert.equal((await admin.seek('t', 'c', 'beginning')).messages, 1)
+      assert.equal((await admin.copyChannel('t', 'c', 'copy')).messages, 1)
+      assert.equal((await admin.createChannel('t', 'replay', { from: 'beginning' })).messages, 1)
+      await admin.emptyTopic('t')
 
       await world.restart(world.nodes[0]!)
       using returned = new Admin({ nsqd: world.first.address, requestTimeoutMs: 120_000 })

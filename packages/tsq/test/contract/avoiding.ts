@@ -8,7 +8,6 @@ import {
   type Script,
   type Step,
 } from './script.ts'
-import type { Traits } from './setup.ts'
 
 /** Gives every use of an id the key of its first use. */
 export function withOneKeyPerId(script: Script, isAffected = (_id: string) => true): Script {
@@ -103,14 +102,11 @@ export function withAllNodesUp(script: Script, needsAll: (step: Step) => boolean
 
 /**
  * A pool chooses a node by the message's `key` option, or else by its id, and another node while that
- * one is down. A schedule publishes on its own node. A killed node's backlog would be adopted.
+ * one is down. A schedule publishes on its own node.
  */
-export function withIdsAndKeysOnOneNode(script: Script, { layout }: Traits): Script {
+export function withIdsAndKeysOnOneNode(script: Script): Script {
   const orderBy = script.orderBy && 'key'
-  const steps = script.steps.flatMap((step): Step[] => {
-    if (step.call === 'runSchedule' && orderBy) return []
-    return [step.call === 'nodeDown' && layout === 'replicated' ? { ...step, how: 'stop' } : step]
-  })
+  const steps = script.steps.filter((step) => step.call !== 'runSchedule' || !orderBy)
   const needsItsNode = ({ id }: NewMessage): boolean =>
     orderBy !== undefined || !id.startsWith('only-')
   return withAllNodesUp(withOneKeyPerId({ ...script, orderBy, steps }), (step) =>

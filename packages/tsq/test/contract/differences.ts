@@ -14,7 +14,7 @@ import {
   withoutSettings,
 } from './avoiding.ts'
 import { isDelivery, messagesOf, type Script } from './script.ts'
-import { isUnpartitioned, type Traits } from './setup.ts'
+import { isLocal, type Traits } from './setup.ts'
 
 export interface Difference {
   /** The cells of its row in the manual. */
@@ -52,10 +52,11 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'Several nodes',
-    what: 'A limit such as `max_depth` or `max_dead` applies to each partition, or to each node if the topic has no partitions. Publishes that overlap may exceed the limit by a different amount than on one node',
+    what: 'A limit such as `max_depth` or `max_dead` applies to each partition, or to each node if the topic is local. Publishes that overlap may exceed the limit by a different amount than on one node',
     appliesTo: hasSeveralNodes,
     avoid: (script, { layout }) => {
       if (!('max_depth' in script.settings)) return script
+      if (layout === 'replicated') return withoutBulks(script)
       if (layout !== 'partitioned') return withoutSettings(script, LIMITS)
       const keys = new Set(script.steps.flatMap(messagesOf).map(({ data }) => data.key))
       const usesOnePartition = script.orderBy !== undefined && keys.size === 1
@@ -94,15 +95,15 @@ export const DIFFERENCES: readonly Difference[] = [
     },
   },
   {
-    where: 'Several nodes without partitions',
+    where: 'A local topic on several nodes',
     what: 'Ids, order and history hold on each node separately. A `ProducerPool` chooses the node by the `key` option, or else by the id. It uses another node while the chosen one is down or not yet discovered',
-    appliesTo: isUnpartitioned,
+    appliesTo: isLocal,
     avoid: withIdsAndKeysOnOneNode,
   },
   {
-    where: 'Several nodes without partitions',
-    what: 'The messages of a node that is down wait until the node returns, or until another node adopts them. A call whose result depends on those messages says that it cannot tell',
-    appliesTo: isUnpartitioned,
+    where: 'A local topic on several nodes',
+    what: 'The messages of a node that is down wait until the node returns. A call whose result depends on those messages says that it cannot tell',
+    appliesTo: isLocal,
     avoid: (script) => withAllNodesUp(script, isDelivery),
   },
   {

@@ -12,8 +12,8 @@ export interface Traits {
 }
 
 /** Whether each of several nodes has its own log of a topic. */
-export function isUnpartitioned({ layout }: Traits): boolean {
-  return layout === 'replicated' || layout === 'independent'
+export function isLocal({ layout }: Traits): boolean {
+  return layout === 'independent'
 }
 
 export interface Setup extends Pick<Traits, 'layout'> {

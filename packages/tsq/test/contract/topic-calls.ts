@@ -103,20 +103,12 @@ export class TopicCalls {
       ...settings,
       order_by: orderBy,
       ...(layout === 'partitioned' && { partitions }),
-      // Otherwise `order_by` or `dedupe_by` would give the new topic partitions.
-      ...(layout === 'replicated' && { partitions: 0 }),
     }
     return pick(await this.#admin.setTopicSettings(topic, all))
   }
 
-  /** The catalog takes the channel to a stopped node, but the count warns that it lacks that node's backlog. */
   async #createChannel(channel: string, from: string | undefined): Promise<Answer> {
-    const { topic, layout } = this.#setup
-    const result = await this.#admin.createChannel(topic, channel, { from })
-    const text = result.warnings.find((one) => one.endsWith('its messages were not reached'))
-    return layout === 'replicated' && text !== undefined
-      ? { failure: 'INCOMPLETE', text }
-      : startOf(result)
+    return startOf(await this.#admin.createChannel(this.#setup.topic, channel, { from }))
   }
 
   async #runSchedule(): Promise<Answer> {

@@ -27,12 +27,10 @@ test('a message with several message ids counts once as stored twice', () => {
   assert.deepEqual([anomalies.storedTwice, anomalies.outOfOrder], [1, 0])
 })
 
-test('the report calls anomalies a failure only for a partitioned topic', () => {
-  const anomalies = afterDelivering([2, 0])
+test('the report calls anomalies a failure', () => {
   assert.match(
-    anomalyLines(anomalies, true),
-    /^stored twice 0: .*\nout of order 1: .*\nTHE PARTITIONED/,
+    anomalyLines(afterDelivering([2, 0])),
+    /^stored twice 0: .*\nout of order 1: .*\nTHE TOPIC BROKE/,
   )
-  assert.match(anomalyLines(anomalies, false), /^out of order 1: .*\n.* add --partitions=/m)
-  assert.doesNotMatch(anomalyLines(afterDelivering([0, 2]), true), /THE PARTITIONED|--partitions/)
+  assert.doesNotMatch(anomalyLines(afterDelivering([0, 2])), /BROKE/)
 })

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { verdict } from '../../src/drill/report.ts'
 import { Tally } from '../../src/drill/tally.ts'
 
-const NAMES = ['nsqd-1', 'nsqd-2', 'nsqd-3, lost', 'nsqd-3, on a new disk']
+const NAMES = ['nsqd-1', 'nsqd-2', 'nsqd-3']
 
 test('only acknowledged messages that were never delivered are missing', () => {
   const tally = new Tally(1_000)
@@ -20,10 +20,10 @@ test('only acknowledged messages that were never delivered are missing', () => {
   assert.deepEqual(tally.sum(1), { acked: 333, delivered: 332, repeated: 0, missing: 1 })
   const text = verdict(tally, NAMES, 'nsqd-3')
   assert.match(text, /^ +nsqd-2 +333 +332 +0 +1$/m)
-  assert.match(text, /^ +nsqd-3, lost +332 +332 +0 +0$/m)
+  assert.match(text, /^ +nsqd-3 +332 +332 +0 +0$/m)
   assert.match(text, /^ +all +999 +998 +2 +1$/m)
   assert.match(text, /MESSAGES WERE LOST\. Their numbers: 7$/m)
-  assert.doesNotMatch(text, /new disk|missing 0/)
+  assert.doesNotMatch(text, /missing 0/)
 })
 
 test('an unacknowledged message may still be delivered', () => {

@@ -12,10 +12,9 @@ import type { Mode } from './world.ts'
  * - `left`: only the node's data path has it, and the output says so.
  * - `stays`: the output names the node, which has the state again when it returns.
  * - `repeat`: the output names the node that it has missed, and a repetition repairs that.
- * - `none`: the state cannot exist in this kind of cluster.
  */
 export type Cell =
-  | { readonly kind: 'kept' | 'waits' | 'stays' | 'repeat' | 'none' }
+  | { readonly kind: 'kept' | 'waits' | 'stays' | 'repeat' }
   | { readonly kind: 'kept' | 'refused' | 'discarded' | 'left'; readonly output: RegExp }
 
 type Column = Readonly<Record<StateName, Cell>>
@@ -94,14 +93,13 @@ const DRAINED = {
   ofQueue: kept,
   shared: kept,
 }
-const ADOPTED = { ...KEPT, history: left(/left in.*history/), ids: left(/left in.*ids for dedup/) }
 const AWAY = { ...every(stays), shared: kept }
 
 const REPLICATED: Record<OperationName, Column> = {
-  '`tsq drain`': column(DRAINED),
-  '`POST /drain`': column(DRAINED),
-  'remove a node': column(ADOPTED),
-  'lose a node': column(ADOPTED),
+  '`tsq drain`': column(KEPT),
+  '`POST /drain`': column(KEPT),
+  'remove a node': column(KEPT),
+  'lose a node': column(KEPT),
   'delete the topic': {
     ...column({
       ...every(counted),
@@ -134,22 +132,9 @@ const REPLICATED: Record<OperationName, Column> = {
   'seek to the end': column({ ...KEPT, inChannel: skipped }),
   partition: column(KEPT),
   resize: column(KEPT),
-  'back up and restore': column({
-    ...every(left(/not covered: .*%/)),
-    schedules: kept,
-    shared: kept,
-  }),
+  'back up and restore': column(KEPT),
   'change while a node is down': column(KEPT),
   'add a node': column(KEPT),
-}
-
-const PARTITIONED: Record<OperationName, Column> = {
-  ...REPLICATED,
-  '`tsq drain`': column(KEPT),
-  '`POST /drain`': column(KEPT),
-  'remove a node': column(KEPT),
-  'lose a node': column(KEPT),
-  'back up and restore': column(KEPT),
 }
 
 const needsNats = column(every({ kind: 'refused', output: /requires nsqd with --replicate-to/ }))
@@ -166,15 +151,9 @@ const PLAIN: Record<OperationName, Column> = {
   'lose a node': column(AWAY),
   partition: needsNats,
   resize: needsNats,
-  'back up and restore': column(KEPT),
   'change while a node is down': { ...column({ ...KEPT, shared: repeat }), channels: kept },
 }
 
 export function cellOf(mode: Mode, operation: OperationName, state: StateName): Cell {
-  // Only a partitioned topic has a partition count to change.
-  if (operation === 'resize' && mode === 'replicated') return { kind: 'none' }
-  if (state === "a queue's schedules" && mode === 'replicated') return { kind: 'none' }
-  return { 'without NATS': PLAIN, replicated: REPLICATED, partitioned: PARTITIONED }[mode][
-    operation
-  ][state]
+  return (mode === 'without NATS' ? PLAIN : REPLICATED)[operation][state]
 }

@@ -9,4 +9,4 @@ testMatrix('without NATS', [
   'change while a node is down',
   'add a node',
 ])
-testMatrix('replicated', ['`tsq drain`', 'remove a node', 'partition'])
+testMatrix('replicated', ['`tsq drain`', 'remove a node', 'partition', 'back up and restore'])

@@ -15,7 +15,6 @@ import { coverageNotes } from '../../src/backup/coverage.ts'
 import { type Mode, type Node, World } from './world.ts'
 
 const SETTLE_MS = 8_000
-const ADOPTION_MS = 45_000
 const REQUEST_MS = 120_000
 
 type Process = ReturnType<SimulatedCluster['add']>
@@ -32,13 +31,14 @@ export class NatsWorld extends World {
   /** The timeline can be advanced by only one caller at a time. */
   #queue: Promise<unknown> = Promise.resolve()
 
-  static async start(t: TestContext, mode: Mode): Promise<NatsWorld> {
+  /** @param isReleased whether the nodes play 0.9.0, until they are restarted. */
+  static async start(t: TestContext, mode: Mode, isReleased = false): Promise<NatsWorld> {
     const world = new NatsWorld(mode)
     t.after(() => {
       for (const server of world.#servers) server.close().closeAllConnections()
     })
-    await world.add()
-    await world.add()
+    await world.add(isReleased)
+    await world.add(isReleased)
     return world
   }
 
@@ -47,8 +47,8 @@ export class NatsWorld extends World {
     return [`--nsqd-http-address=${addresses.join()}`, '--whole-cluster']
   }
 
-  async add(): Promise<void> {
-    this.nodes.push(await this.#serve(this.#cluster.add()))
+  async add(isReleased = false): Promise<void> {
+    this.nodes.push(await this.#serve(this.#cluster.add(undefined, undefined, { isReleased })))
   }
 
   async stop({ api }: NatsNode): Promise<void> {
@@ -67,10 +67,6 @@ export class NatsWorld extends World {
 
   settle(ms = SETTLE_MS): Promise<void> {
     return this.#cluster.timeline.pass(ms)
-  }
-
-  outlastAdoption(): Promise<void> {
-    return this.#cluster.timeline.pass(ADOPTION_MS)
   }
 
   /** The cluster's backup alone. That of a data path is the same as without NATS. */

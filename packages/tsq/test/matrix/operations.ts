@@ -13,11 +13,10 @@ export interface Operation {
   readonly isFirstDown?: true
 }
 
-/** What the logs and the next command say once a node is gone. */
+/** What the next command says once a node is gone. */
 async function afterRemoval(world: World): Promise<Output> {
-  await world.outlastAdoption()
-  const log = world.nodes.flatMap((node) => node.log).filter((line) => line.includes('left in'))
-  return { code: 0, text: [...log, await world.must('topic create other')].join('\n') }
+  await world.settle()
+  return { code: 0, text: await world.must('topic create other') }
 }
 
 export const OPERATIONS = {

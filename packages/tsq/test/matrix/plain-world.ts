@@ -121,8 +121,6 @@ export class PlainWorld extends World {
     }
   }
 
-  async outlastAdoption(): Promise<void> {}
-
   async backUpAndRestore(): Promise<string> {
     let output = ''
     const restored: string[] = []

@@ -15,10 +15,9 @@ export const OPERATION_NAMES = Object.keys(OPERATIONS) as OperationName[]
 
 export function testMatrix(mode: Mode, operations = OPERATION_NAMES, names = STATE_NAMES): void {
   for (const operation of operations) {
-    const states = names.filter((state) => cellOf(mode, operation, state).kind !== 'none')
-    const waiting = states.filter((state) => cellOf(mode, operation, state).kind === 'waits')
+    const waiting = names.filter((state) => cellOf(mode, operation, state).kind === 'waits')
     const groups = [
-      states.filter((state) => !waiting.includes(state)),
+      names.filter((state) => !waiting.includes(state)),
       ...waiting.map((state) => [state]),
     ]
     for (const group of groups.filter(({ length }) => length > 0)) {
@@ -63,7 +62,6 @@ async function play(
   if (operation.drains) {
     const isWaiting = cells[0]!.kind === 'waits'
     assert.equal(first.isRunning, isWaiting, 'whether the drain waits')
-    if (!isWaiting && mode === 'replicated') await world.outlastAdoption()
     // A node that leaves empty need not be forgotten, but scripts that do so must still succeed.
     if (!isWaiting && mode === 'without NATS' && name === '`POST /drain`')
       await world.must(`forget ${first.address}`)

@@ -206,10 +206,7 @@ export type StateName = keyof typeof STATES
 /** Creates a state's topic and channel, and the state itself unless a command does that. */
 export async function prepare(world: World, state: State): Promise<void> {
   const { topic, needs = '' } = state
-  const isPartitioned = world.mode === 'partitioned'
-  // A replicating cluster would give a new topic with keys or ids partitions by itself.
-  const declines = world.mode === 'replicated' && /_by=/.test(needs) ? 'partitions=0' : ''
-  const settings = `${needs} ${isPartitioned ? 'partitions=2' : declines}`.trim()
+  const settings = `${needs} ${world.mode === 'partitioned' ? 'partitions=2' : ''}`.trim()
   await world.must(settings === '' ? `topic create ${topic}` : `topic set ${topic} ${settings}`)
   if (state !== STATES.channels) await world.must(`channel create ${topic} c`)
   await state.stage?.(world, topic)

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { cellOf } from './cells.ts'
 import { type OperationName, OPERATIONS } from './operations.ts'
 import { type StateName, STATES } from './states.ts'
-import { type Mode, MODES } from './world.ts'
+import { type Mode } from './world.ts'
 import { REPOSITORY } from '@tsq/testing'
 
 const PAGE = path.join(REPOSITORY, 'docs/reference/state.md')
@@ -17,9 +17,8 @@ function rowsOf(mode: Mode): string[][] {
     const byKind = new Map<string, StateName[]>()
     for (const state of Object.keys(STATES) as StateName[]) {
       const { kind } = cellOf(mode, operation, state)
-      if (kind !== 'none') byKind.set(kind, [...(byKind.get(kind) ?? []), state])
+      byKind.set(kind, [...(byKind.get(kind) ?? []), state])
     }
-    if (byKind.size === 0) return []
     if (byKind.size === 1) return [[operation, `**${[...byKind.keys()].join()}**: everything`]]
     const rest = byKind.delete('kept') ? ['**kept**: the rest'] : []
     const parts = [...byKind].map(([kind, states]) => `**${kind}**: ${states.join(', ')}`)
@@ -27,7 +26,8 @@ function rowsOf(mode: Mode): string[][] {
   })
 }
 
-for (const mode of MODES) {
+// The count of partitions changes no cell.
+for (const mode of ['without NATS', 'replicated'] as const) {
   void test(`${mode}: every state has a cell for every operation, and the reference shows it`, () => {
     const section = readFileSync(PAGE, 'utf8')
       .split('## What each operation keeps')[1]!

@@ -34,8 +34,6 @@ export abstract class World {
   abstract restart(node: Node): Promise<void>
   /** Waits until the cluster has done what it does by itself. @param ms limits simulated time. */
   abstract settle(ms?: number): Promise<void>
-  /** Waits until other nodes have adopted the backlog of a stopped one, if they ever do. */
-  abstract outlastAdoption(): Promise<void>
   /** Replaces the cluster with one that is restored from its backup. Returns the output. */
   abstract backUpAndRestore(): Promise<string>
   /** The flags that address the whole cluster. */

@@ -37,8 +37,7 @@ for (const [situation, fault] of [
 for (const [situation, fault, reason] of [
   ['other files have filled a disk of NATS', natsDisks([3], 15, 1), /NATS server is nearly full/],
   ['messages have filled one', natsDisks([3], 15, 200), /replication is not open/],
-  ['the adopters have only their reserve', nsqdDisks([2, 3], 60_000), /room for the backlog/],
-  ['the successors cannot hold a shard', nsqdDisks([2, 3], 6_000), /room for the partitions/],
+  ['the successors cannot hold a shard', nsqdDisks([2, 3], 6_000), /room for the topics/],
 ] as const) {
   test(`the answer is rightly no when ${situation}`, async () => {
     const site = await siteAfter(fault)

@@ -107,7 +107,7 @@ export class Site {
     return okToStopOf(reports, missing, clusterFindings(reports, []), 0).reasons.join('; ')
   }
 
-  /** Stops a machine. Returns undefined if the others adopt its stream, accept every key and deliver everything. */
+  /** Stops a machine. Returns undefined if the others take its shards over, accept every key and deliver everything. */
   async failureWithout(id: number, how: Ending = 'stop'): Promise<string | undefined> {
     const { cluster } = this
     const { timeline, nats } = cluster
@@ -115,13 +115,12 @@ export class Site {
     this.setServerRunning(id, false)
     if ([...nats.serverDisks.values()].filter(({ isRunning }) => isRunning).length < 2)
       return 'NATS has no quorum'
-    const isServed = (name: string): boolean =>
-      cluster.listening.some(({ replication }) =>
-        replication.holdingsOf(undefined).streams.includes(name),
+    const isServed = (): boolean =>
+      cluster.listening.every(
+        ({ coordinator }) =>
+          coordinator.reachesAllShards && coordinator.peers.all.length === cluster.listening.length,
       )
-    const isAdopted = (): boolean => [...nats.nodes.byName.keys()].every(isServed)
-    if (!(await timeline.until(isAdopted, RECOVERY_MS, ASK_EVERY_MS)))
-      return 'a stream is not adopted'
+    if (!(await timeline.until(isServed, RECOVERY_MS, ASK_EVERY_MS))) return 'a shard has no leader'
     if (!(await this.publish(0))) return 'a publish is refused'
     const deliveries = subscribe(cluster, ({ respond }) => respond('FIN'))
     const hasAll = (): boolean => {

@@ -184,14 +184,48 @@ const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegEx
   ['a node has only its own NATS server', viaServer('a:4222'), /: yes$/, /^healthy$/],
   [
     'a node is in another cluster',
-    { nodes: ['a', 'b', 'd'].map((host) => node(host)) },
-    /: no .*replica stream of d:4151/,
+    { nodes: [node('a'), node('b'), node('d', { peers: [] })] },
+    /: no .*no other node sees d:4151/,
     /^healthy$/,
   ],
-  ['no node adopts', onAll({ never_adopts: true }), /: yes \(no other node adopts/, /^healthy$/],
+  [
+    'a new node has joined nodes of 0.9.0, which do not list it',
+    { nodes: [node('a', { home: 'a' }), node('b', { home: 'b' }), node('d', { older_peers: [] })] },
+    /: yes$/,
+    /^healthy$/,
+  ],
+  [
+    'topics wait for the upgrade',
+    onOne({ home: 'a' }, [{ topic_name: 't', replicated: true }]),
+    /: yes$/,
+    /^healthy, 1 notice$/,
+  ],
+  [
+    'some messages are on one disk',
+    onOne({ without_copy_bytes: 9 }),
+    /: no \(some messages are not replicated/,
+    /^healthy, 1 notice$/,
+  ],
+  [
+    'the stream of an absent node is being restored',
+    onOne({ adopted: [{ home: 'd', from: 'd:4151', state: 'reading' }] }),
+    /: no \(the stream of an absent node/,
+    /^1 warning/,
+  ],
+  [
+    'a node has just fallen silent',
+    onOne({ absent_peers: [{ address: 'd:4151', age_ms: 9_000 }] }),
+    /: no \(the other nodes report a node as absent/,
+    /^1 warning/,
+  ],
   [
     'a backlog fits nowhere else',
-    { nodes: [node('a', { bytes: 2e12 }), node('b', {}, [], { node: { disk_free_bytes: 1e12 } })] },
+    {
+      nodes: [
+        node('a', { home: 'a', bytes: 2e12 }),
+        node('b', {}, [], { node: { disk_free_bytes: 1e12 } }),
+      ],
+    },
     /: no .*room for the backlog of a:4151/,
     /^healthy/,
   ],
@@ -321,11 +355,15 @@ test("a count of servers that the report's own tests put in doubt is given with 
   )
 })
 
-test('partitions are not said to be delivered without a quorum, or to wait for a stopped node', () => {
-  const silent = [{ home: 'd', from: 'd:4151', why: 'stopped', due_ms: 1 }]
-  const text = linesOf(onOne({ state: 'no quorum', silent }, partitioned())).join('\n')
-  assert.match(text, /messages are still delivered, except those of partitioned topics/)
-  assert.match(text, /Its replicated messages .* wait for it/)
+test('a thousand topics with one leader take one line, which does not speak of partitions', () => {
+  const topics = Array.from({ length: 1_000 }, (_, i) => ({
+    name: `t${i}`,
+    partitions: [{ partition: 0, leader: i % 2 ? 'a:4151' : 'b:4151', depth: 0 }],
+  })) as unknown as ClusterStatus['topics']
+  const lines = linesOf({ ...onOne({}), topics })
+  assert.ok(lines.includes('leaders of 1000 topics: a:4151 (500), b:4151 (500)'), lines.join('\n'))
+  assert.doesNotMatch(lines.join(), /partition/i)
+  assert.match(linesOf({ ...onOne({}), topics }, true).join('\n'), /^t999 +a:4151$/m)
 })
 
 test('a channel that a node lacks is a warning if that node fills a deleted one that nobody consumes', () => {

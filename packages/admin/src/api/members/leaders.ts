@@ -10,7 +10,7 @@ import type { Operation } from '../operation.ts'
 import { statsParams } from '../transport.ts'
 import type { PartitionSummary } from '../types.ts'
 
-const MOVED = 'a partition may not have been searched, because its leader has changed meanwhile'
+const MOVED = 'some messages may not have been searched, because their leader has changed meanwhile'
 
 /**
  * Returns a check to be called before and after a search. It says which partitions none of these
@@ -71,6 +71,8 @@ export class LeaderWatch {
     const all = mergePartitions(reports)
     // Only a partition's leader reports its depth.
     const unseen = all.filter(({ depth }) => depth === null).length
+    if (unseen > 0 && all.length === 1)
+      return ['the topic was not searched, because its leader is changing or was not asked']
     if (unseen > 0)
       return [
         `${unseen} of ${all.length} partitions were not searched, because their leader is changing or was not asked`,

@@ -78,9 +78,10 @@ export async function topologyOf(operation: Operation, topic: string): Promise<T
     stats.topics?.some(({ partitions }) => partitions !== undefined),
   )
   const streamGaps: Coverage = async () =>
-    missedNodes((await readStats()).map(({ stats }) => stats.replication)).map(
-      ({ node, message }) => `${node}: ${message}`,
-    )
+    missedNodes(
+      (await readStats()).map(({ stats }) => stats.replication),
+      true,
+    ).map(({ node, message }) => `${node}: ${message}`)
   const check = isPartitioned ? watchPartitions(operation, addresses, topic) : streamGaps
   // Check both before and after the search, since a log may move in between.
   const before = await check()

@@ -18,8 +18,8 @@ import { ScheduleMethods } from './schedules.ts'
 /** The methods of `Admin` that grow a cluster, retire its nodes and recover their copies. */
 export abstract class NodeMethods extends ScheduleMethods {
   /**
-   * Moves a topic from the nodes of a replicated cluster into partitions, with all its state, while
-   * clients run. Resolves when that is complete, and can be repeated. `nodes` has one entry.
+   * Resolves once all logs of a replicated topic have moved to its leader. The nodes do that by
+   * themselves, and this starts it at once. It can be repeated. `nodes` has one entry.
    */
   growTopic(topic: string, options: GrowOptions = {}): Promise<AdminResult<Growth>> {
     return this[RUNNER].run(

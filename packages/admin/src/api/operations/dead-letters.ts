@@ -274,7 +274,7 @@ async function nodesOf(
   if (node !== undefined) return { addresses: able, gaps: [] }
   const partitions = await partitionGaps(operation, able, topic)
   operation.warnings.push(...partitions)
-  // Other nodes take over a missed node's partitions, but its own logs only when they adopt them.
+  // Other nodes take over a missed node's partitions, but not its own logs.
   const missed = operation.discovered?.isPartitioned === false ? operation.missed : []
   const gaps = [...partitions, ...missed.map((one) => describeFailures([one]))]
   return { addresses: able, gaps: operation.isWholeCluster ? gaps : [] }

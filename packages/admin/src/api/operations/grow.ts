@@ -1,4 +1,4 @@
-// Moves all of a topic into partitions. One nsqd does that for the cluster, and is asked until it has finished.
+// Moves all of a topic to its leader now. One nsqd does that for the cluster, and is asked until it has finished.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -17,10 +17,7 @@ const MAX_OUTAGE_MS = 60_000
 const TRANSIENT = new Set(['UNREACHABLE', 'NOT_REPLICATED'])
 
 export interface GrowOptions extends DryRunOptions {
-  /**
-   * For a topic that is not partitioned yet. The default is 1, which behaves exactly as one node. With 0
-   * its messages stay on their nodes, and all nodes get its channels, settings and pauses.
-   */
+  /** The count for a topic that has no leader yet; 1 by default. Any other topic keeps its count. */
   readonly partitions?: number | undefined
   /** How long publishes may wait for ordered channels to drain. The default is 5 s. */
   readonly maxPauseMs?: number | TemporalDuration | undefined
@@ -29,9 +26,9 @@ export interface GrowOptions extends DryRunOptions {
 }
 
 export interface Growth {
-  /** Whether the topic is partitioned, and has nothing outside its partitions. With `partitions: 0`, whether nothing is left to share. */
+  /** Whether the topic has its leader, and no log of it is left to move. */
   readonly isDone: boolean
-  /** The present count; 0 if it is not partitioned. */
+  /** The present count; 0 while the topic has no leader. */
   readonly partitions: number
   /** The pending messages in the logs that have yet to move. */
   readonly messages: number

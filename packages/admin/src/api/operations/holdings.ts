@@ -57,7 +57,10 @@ export async function holdingsOf(
       ...channels.filter(({ paused }) => paused).map(({ channel_name: name }) => name),
     ],
     settings: [
-      ...Object.keys((isTopic && view?.own) || {}),
+      // Every replicated topic has one partition.
+      ...Object.keys((isTopic && view?.own) || {}).filter(
+        (name) => name !== 'partitions' || Number(view!.own[name]) > 1,
+      ),
       ...Object.entries(view?.channels ?? {}).flatMap(([name, own]) =>
         isWanted(name) && isObject(own) ? Object.keys(own).map((one) => `${name}/${one}`) : [],
       ),

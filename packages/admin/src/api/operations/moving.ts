@@ -10,16 +10,12 @@ import { type OnNode, Operation } from '../operation.ts'
 import type { ChannelStart, PartitionSummary } from '../types.ts'
 import { isRefusal, takeRefusals } from './refusals.ts'
 
-/** Keeps the request line short. The messages of further ranges may be replayed twice. */
-const MAX_RANGES = 100
-
 export interface NodeState {
   /** `/stats` for the topic. */
   readonly stats: Json
-  /** Empty unless the topic is partitioned. */
+  /** Empty unless the topic has a leader. */
   readonly partitions: readonly PartitionSummary[]
   readonly isReplicated: boolean
-  readonly isAdopter: boolean
 }
 
 export function readStates(
@@ -30,13 +26,11 @@ export function readStates(
   return operation.each(addresses, async (node) => {
     const request = { method: 'GET', path: '/stats', params: statsParams(topic) } as const
     const stats = await operation.transport.request(node, request)
-    const { topics, replication } = statsIn(stats)
-    const found = topics?.[0]
+    const found = statsIn(stats).topics?.[0]
     return {
       stats,
       partitions: partitionSummaries(found ?? {}),
       isReplicated: found?.replicated === true,
-      isAdopter: (replication?.adopted.length ?? 0) > 0,
     }
   })
 }
@@ -117,24 +111,10 @@ async function moveOnEach(
   post: Post,
   parse: Parse,
 ): Promise<OnNode<ChannelStart>[]> {
-  // Adopters go last, so that they can skip the ranges that the restarted owners are already replaying.
-  const replayed: string[] = []
-  const results: OnNode<ChannelStart>[] = []
-  for (const isAdopter of [false, true]) {
-    const params = {
-      ...(dryRun ? { dry_run: 'true' } : {}),
-      ...(replayed.length > 0 ? { except: replayed.slice(0, MAX_RANGES).join(',') } : {}),
-    }
-    const addresses = addressesOf(states.filter((state) => state.isAdopter === isAdopter))
-    const moved = await operation.each(addresses, async (node) => {
-      const json = await post(node, params)
-      const result = parse(json, node)
-      const ranges = readAs(POSITION, json).replayed ?? []
-      replayed.push(...ranges.filter((range) => range !== ''))
-      return result
-    })
-    results.push(...moved)
-  }
+  const params = dryRun ? { dry_run: 'true' } : {}
+  const results = await operation.each(addressesOf(states), async (node) =>
+    parse(await post(node, params), node),
+  )
   return results.toSorted(byNode)
 }
 

@@ -253,13 +253,11 @@ function excuseIfPartitioned(
 /** Refuses a position that is the id of different messages on different nodes. The move itself reports other failures. */
 async function checkId(
   operation: Operation,
-  states: readonly OnNode<NodeState>[],
+  nodes: readonly OnNode<NodeState>[],
   position: string,
   path: string,
   params: Params,
 ): Promise<void> {
-  // An adopter legitimately has another node's ids.
-  const nodes = states.filter(({ isAdopter }) => !isAdopter)
   if (!MESSAGE_ID.test(position) || nodes.length < 2) return
   const dryRuns = await Promise.allSettled(
     nodes.map(({ node }) => operation.post(node, path, { ...params, dry_run: 'true' })),

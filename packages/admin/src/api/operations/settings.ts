@@ -24,7 +24,7 @@ import { listIfHidden, spreadSettings } from './spread-settings.ts'
 const PATH = '/topic/settings'
 /**
  * How long nsqd may need to set `partitions`, apart from the pause. It copies the topic's messages for up to 45 s.
- * Then it waits up to `--quorum-timeout` until every node has the change, or has been adopted.
+ * Then it waits up to `--quorum-timeout` until the nodes and the leaders have the change.
  */
 const PARTITIONING_MS = 60_000
 const SETTING_NAME = /^[a-z_]{1,64}$/

@@ -32,17 +32,16 @@ const SUBJECTS: Readonly<Record<ShownSubject, Subject>> = {
   clock: { explainedBy: ['CLOCK_DIFFERENCE'], isShared: true },
   cluster: {
     explainedBy: [
-      'ADOPTION',
       'FLAPPING',
       'LINK_FAULT',
       'MACHINE_CUT_OFF',
+      'MOVING',
       'NAME_UNRESOLVED',
       'NATS_SERVER_DOWN',
       'NATS_SERVER_MISSING',
       'NATS_SERVER_SLOW',
       'NODE_ABSENT',
       'NODE_SLOW',
-      'NOT_ADOPTED',
       'NO_LEADER',
       'NO_QUORUM',
       'PARTITION_STALLED',

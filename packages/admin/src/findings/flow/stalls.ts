@@ -92,7 +92,7 @@ const KINDS: Readonly<Record<Exclude<StallReason, OwnReason>, Kind>> = {
   },
   // For a cause that `HANDOVER_KINDS` lacks.
   handover: {
-    why: 'the partition is being handed over, or its leader cannot reach NATS',
+    why: 'its leader is handing over, or cannot reach NATS',
     advice: 'handover',
   },
   rate: { why: 'its rate limits deliveries', advice: 'rate' },
@@ -116,7 +116,7 @@ const HANDOVER_KINDS: Readonly<Record<HandoverCause, Kind>> = {
     advice: 'handover',
   },
   in_flight: {
-    why: 'a shutdown or a move of the partition waits until the messages in flight are finished or time out',
+    why: 'a shutdown or a change of leader waits until the messages in flight are finished or time out',
     advice: 'handover',
   },
 }

@@ -95,7 +95,7 @@ export const DIAGNOSIS = object(
     ),
     replicas: list(
       REPLICA,
-      "The servers of this node's replica stream, each with its `name` and how many `ms` it took at least to store a write. Empty if NATS did not tell.",
+      'The servers of a shard that this node leads, each with its `name` and how many `ms` it took at least to store a write. Empty if NATS did not tell.',
       MAX_TESTED.servers,
     ),
   },

@@ -269,9 +269,6 @@ export const TOPIC = object(
     restoring: boolean(
       'True while the topic refuses publishes because `tsq restore` has not finished.',
     ),
-    needs_partitions: boolean(
-      'True if the topic is replicated and sets `order_by` or `dedupe_by`, but not `partitions`. Its order and ids then hold on each node only.',
-    ),
     missing_partitions: text(
       'Present if the topic should be partitioned but is not partitioned on this node. The text says what happens to publishes.',
     ),

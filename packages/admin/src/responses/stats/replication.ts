@@ -20,7 +20,7 @@ const MAX_SERVERS = 5
 const MAX_PEERS = 1_024
 
 const stream = {
-  home: text('The name of the replica stream.'),
+  home: text('The name of the stream, which a node of 0.9.0 has created.'),
   from: text('The HTTP address of the node that wrote the stream.'),
   bytes: integer(),
 }
@@ -32,9 +32,11 @@ const origin = {
 export const ADOPTED_STREAM = object(
   {
     ...stream,
-    state: text('The state of the adoption: `reading`, `served` or `settled`.'),
+    state: text(
+      '`reading` while this node restores the stream, and `served` while it moves the messages to their leaders. Only 0.9.0 reports `settled`.',
+    ),
     message_count: nullable(
-      integer("The stream's backlog when it was adopted; null until the stream has been read."),
+      integer("The stream's backlog when it was claimed; null until the stream has been read."),
     ),
     depth: nullable(integer("The stream's current backlog.")),
     read_bytes: integer('How much of the stream this node has read.'),
@@ -46,11 +48,11 @@ export const SILENT_STREAM = object(
   {
     ...stream,
     why: text(
-      'Why this node has not adopted the stream: `quiet`, `due`, `stopped`, `no room`, `needs a newer tsq` or `damaged`.',
+      'Why this node has not claimed the stream: `quiet`, `due`, `stopped`, `no room`, `needs a newer tsq` or `damaged`.',
     ),
     due_ms: nullable(
       number(
-        'The time until this node adopts the stream, unless its owner returns first; null if this node cannot adopt it.',
+        'The time until this node claims the stream, unless its owner returns first; null if this node cannot restore it.',
       ),
     ),
   },
@@ -121,16 +123,20 @@ export const NATS = object({
 
 export const REPLICATION = object(
   {
-    home: nullable(text("The name of this node's replica stream.")),
+    home: nullable(
+      text(
+        'The name of the stream that 0.9.0 has left this node; null once its messages have moved.',
+      ),
+    ),
     state: text(
-      "The state of this node's replication: `connecting`, `stating` (the initial sync), `open`, `no quorum` or `full`.",
+      "The state of this node's replication: `connecting`, `stating` (while `without_copy_bytes` is above 0), `open`, `no quorum` or `full`.",
     ),
     error: text("Why NATS does not acknowledge this node's writes; empty while it does."),
     term: integer(),
     synced: nullable(
       boolean('True if NATS syncs a write to disk before it acknowledges the write.'),
     ),
-    bytes: integer("The size of this node's replica stream."),
+    bytes: integer('The size of the streams that this node writes in NATS.'),
     waiting_bytes: integer(
       'The size of what this node has written and NATS has not acknowledged yet.',
     ),
@@ -142,12 +148,12 @@ export const REPLICATION = object(
     unavailable_servers: list(text(), undefined, MAX_SERVERS),
     adopted: list(
       ref('AdoptedStream', ADOPTED_STREAM),
-      'The replica streams of failed nodes that this node has adopted.',
+      'The streams of absent nodes that this node is restoring, or moving to the leaders of their topics.',
       MAX_ITEMS,
     ),
     silent: list(
       ref('SilentStream', SILENT_STREAM),
-      'The replica streams whose owners have stopped sending heartbeats, and that no node has adopted yet.',
+      'The streams of absent nodes that no node has claimed yet.',
       MAX_ITEMS,
     ),
   },
@@ -158,9 +164,20 @@ export const REPLICATION = object(
     ),
     peers: list(
       object({ address: address(), home: text() }),
-      "The other replica streams that may have messages, each with its `home` and its last owner's `address`.",
+      'The other nodes that run or still have a stream, each with its `address`, and its `home` or else an empty text.',
       MAX_PEERS,
     ),
+    absent_peers: list(
+      object({ address: address(), age_ms: integer() }),
+      'The nodes that have fallen silent without a drain since this process began, each with its `address` and the time since then.',
+      MAX_ITEMS,
+    ),
+    older_peers: list(
+      address(),
+      'The running nodes of 0.9.0. No topic moves to its leader by itself while there is one.',
+      MAX_PEERS,
+    ),
+    own_stream_bytes: integer('The size of the stream `home`.'),
     nats: ref('NatsStats', NATS),
     diagnosis: ref('Diagnosis', DIAGNOSIS),
     standing_down: boolean('True if this node leads no shards because it has been tombstoned.'),
@@ -177,7 +194,7 @@ export const REPLICATION = object(
       MAX_ITEMS,
     ),
     adoption_room_bytes: integer(
-      'The size of the largest replica stream that this node has room to adopt.',
+      'The size of the largest stream that this node has room to restore.',
     ),
     unfollowed_shard_bytes: list(
       integer(),

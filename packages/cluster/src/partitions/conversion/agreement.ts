@@ -35,7 +35,7 @@ export function agreementOf(members: readonly Member[], given: Settings): Agreem
 }
 
 /** @param voters nodes that have the topic. */
-export function agreementAmong(voters: readonly Member[], given: Settings): Agreement {
+function agreementAmong(voters: readonly Member[], given: Settings): Agreement {
   if (voters.length === 0) return { topic: undefined, differences: [] }
   const topics = voters.map(({ address, report }) => ({ address, scope: report.topic! }))
   const differences = differencesIn('the topic', topics, given)

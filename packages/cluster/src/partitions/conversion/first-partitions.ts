@@ -108,7 +108,7 @@ async function moveMessages(
   const isDeclaration = request.ifVersion !== undefined
   const waitMs = isDeclaration && isNeeded ? COPY_WAIT_MS.declaration : COPY_WAIT_MS.operator
   if (await converter.convert(name, request, waitMs)) return
-  throw new StillCopying(`its messages are still being copied, as "tsq cluster grow ${name}" shows`)
+  throw new StillCopying('its messages are still being copied')
 }
 
 export function outsideOf({ members, unseen }: Survey): string[] {

@@ -30,7 +30,7 @@ export interface Growth {
 }
 
 /** Also reads the catalog. @throws if NATS does not respond. */
-export async function surveyNow(context: OperationsContext, topic: TopicName): Promise<Survey> {
+async function surveyNow(context: OperationsContext, topic: TopicName): Promise<Survey> {
   const deadline = new Deadline(context.clock, SURVEY_MS, context.signal)
   const found = await deadline.retry(() => survey(context, topic))
   await deadline.retry(() => context.catalog.refresh())

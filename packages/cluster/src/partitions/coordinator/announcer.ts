@@ -72,6 +72,7 @@ export class Announcer {
       earlierLogs,
       slowNodes: pace?.slowNodes,
       isFailing: shards.isFailing || undefined,
+      isDraining: this.#context.broker.isDraining || undefined,
       isNew: (this.#hasNewDataPath && this.#upMs < PROBATION.firstMs) || undefined,
       probations: trust.probations,
       startedAt: this.#startedAt,
@@ -88,6 +89,7 @@ export class Announcer {
     const { upMs, startedAt } = status
     this.#clocks.observe(status)
     if (status.id !== this.#id) {
+      this.#components.absences.heard(status)
       reachWatch.heard(status)
       trust.heard(status)
       this.#checkNodeId(status)

@@ -13,6 +13,7 @@ import type { Network } from '../direct/network.ts'
 import type { IdLocks } from '../shards/id-locks.ts'
 import type { IdRequests } from '../ids/id-requests.ts'
 import type { Operations } from '../operations.ts'
+import type { Absences } from '../peers/absences.ts'
 import type { Backlogs } from '../peers/backlogs.ts'
 import type { NodeTrust } from '../peers/node-trust.ts'
 import type { Pace } from '../peers/pace.ts'
@@ -55,6 +56,7 @@ export interface CoordinatorContext {
 
 /** What `Coordinator` has wired together, for the classes beside it. */
 export interface Components {
+  readonly absences: Absences
   readonly backlogs: Backlogs
   readonly catalog: Catalog
   readonly conversions: Participant

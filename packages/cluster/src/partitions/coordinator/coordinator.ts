@@ -17,6 +17,7 @@ import { DirectLinks } from '../direct/direct-links.ts'
 import { IdLocks } from '../shards/id-locks.ts'
 import { IdRequests } from '../ids/id-requests.ts'
 import { Operations } from '../operations.ts'
+import { Absences } from '../peers/absences.ts'
 import { Backlogs } from '../peers/backlogs.ts'
 import { tooOldText } from '../peers/minimum.ts'
 import { NodeTrust } from '../peers/node-trust.ts'
@@ -43,6 +44,7 @@ import { Homes } from '../homes/homes.ts'
 
 /** A node's part in the cluster's catalog and partitioned topics. It wires the components, and the classes beside it run them. */
 export class Coordinator {
+  readonly absences: Absences
   readonly backlogs: Backlogs
   readonly catalog: Catalog
   readonly conversions: Participant
@@ -186,7 +188,9 @@ export class Coordinator {
       this.pace.onOverdue = (id) => remote.takeBack(id)
       this.pace.onDropout = (id, delay) => trust.failed(id, delay)
     }
+    this.absences = new Absences(clock, peers)
     const components: Components = {
+      absences: this.absences,
       backlogs: this.backlogs,
       catalog,
       conversions: this.conversions,

@@ -14,10 +14,12 @@ const FLUSH_MS = 5_000
  */
 export async function shutDown(
   broker: Broker,
-  { remote, shards }: Components,
+  { peers, remote, shards }: Components,
   routing: Routing,
 ): Promise<void> {
   const { clock } = broker
+  // An empty node may finish its drain between two announcements, and would then be missed.
+  if (broker.isDraining) peers.announce()
   let endMs = clock.now() + HANDOVER_MS
   const stopped = shards.stop()
   await within(clock, HANDOVER_MS, stopped)

@@ -20,6 +20,7 @@ export function warnOfPartialChannels(topic: Topic, members: readonly Member[]):
     known.add(channel)
     topic.logger.warn(
       `channel ${channel} has read only the messages of ${hosts.join(', ')}. Once the topic has one leader, it gets those of all nodes`,
+      { about: 'cluster' },
     )
   }
 }

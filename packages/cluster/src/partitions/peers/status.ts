@@ -50,6 +50,8 @@ export interface Status {
   readonly slowNodes?: readonly string[] | undefined
   /** Set if the node takes on no shards because of a fault, and not at an operator's request. */
   readonly isFailing?: boolean | undefined
+  /** Set once the node is being retired. */
+  readonly isDraining?: boolean | undefined
   /** Set in the first minute of a process with a new data path, as on a replaced machine. */
   readonly isNew?: boolean | undefined
   /** The nodes that this node has seen fail, and does not trust again yet. See `NodeTrust`. */
@@ -127,6 +129,7 @@ export const STATUS = json.object<Status>({
   earlierLogs: ['earlierLogs', json.optional(json.array(json.number))],
   slowNodes: ['slowNodes', json.optional(json.array(json.string))],
   isFailing: ['isFailing', json.optional(json.boolean)],
+  isDraining: ['isDraining', json.optional(json.boolean)],
   isNew: ['isNew', json.optional(json.boolean)],
   probations: ['probations', json.optional(json.array(json.pair(json.string, PROBATION_STATUS)))],
 })

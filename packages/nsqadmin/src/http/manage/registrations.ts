@@ -115,7 +115,7 @@ export function tombstoning({ cluster }: WriteContext, topic: string, node: stri
         summary: `Hides topic ${topic} on ${node} from consumers, and deletes it there with its ${counted(count, 'unfinished message')}.`,
         notes: [
           'stop its producers on that node first, or they will create it again',
-          'of a partitioned topic, the node hands its partitions over instead',
+          'a replicated topic is not deleted: the node hands it over instead',
         ],
         gaps: [],
       }

@@ -16,7 +16,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import { parseTime } from '@tsq/protocol/values'
 
 import { catalogWarnings, changeTopic } from './cluster-changes.ts'
-import { hasKeysOrIds, impliedPartitions } from '../../declare/durability.ts'
+import { impliedPartitions } from '../../declare/durability.ts'
 import { checkKeyFields } from '../../declare/key-check.ts'
 import { widensFilter } from '../../declare/widening.ts'
 import { previewOfChange } from './change-preview.ts'
@@ -31,7 +31,6 @@ import {
 import { invalidArg } from '../spec/parameter.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
 import { checkChange, settingsIn, settingsUnder, warningsAfter } from '../setting-checks.ts'
-import { outsideWarning } from '../../declare/outside-warning.ts'
 import { checkPartitionable } from './partitioning.ts'
 
 const MAX_BODY_BYTES = 1024 * 1024
@@ -123,11 +122,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.logger.warn(scope + text, { about: 'request' })
         if (values['partitions'])
-          warnings.push(
-            ...(keys?.warnings ?? []),
-            ...catalogWarnings(request),
-            ...outsideWarning(nsqd.replication!, name),
-          )
+          warnings.push(...(keys?.warnings ?? []), ...catalogWarnings(request))
         const isLocal = changing.cluster(request) === false
         if (isLocal && topic.isReplicated && topic.router === undefined)
           warnings.push(NOT_IN_CATALOG)
@@ -136,7 +131,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           settingsUnder(topic, channel),
           broker.clock.wallMs(),
         )
-        warnings.push(...perNodeWarning(nsqd, topic, values), ...pastHold, ...unsavedWarning(topic))
+        warnings.push(...pastHold, ...unsavedWarning(topic))
         return { ...settingsView(topic, channel), ...(isNew && { created: true }), warnings }
       },
     },
@@ -225,16 +220,6 @@ function hasOwnOrder(channels: ReadonlyMap<string, Values> | undefined, topic: V
   return [...(channels?.values() ?? [])].some(
     ({ order_by: key }) => key && key !== 'off' && key !== topic['order_by'],
   )
-}
-
-/** For a change that gives an order or ids to a topic that several nodes store apart. */
-function perNodeWarning({ replication }: AdminHost, topic: Topic, values: Values): string[] {
-  const isSeveral = (replication?.coordinator?.peers.others.length ?? 0) > 0
-  if (!isSeveral || topic.settings.isPartitioned || 'partitions' in values) return []
-  if (!topic.isReplicated || !hasKeysOrIds(values)) return []
-  return [
-    `the topic is not partitioned, so ids and order hold on each node only. Run "tsq cluster grow ${topic.name}", which keeps its messages and ids`,
-  ]
 }
 
 function unsavedWarning({ own }: Topic): string[] {

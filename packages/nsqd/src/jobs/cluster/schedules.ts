@@ -44,7 +44,7 @@ export async function askAboutSchedules(nodes: Nodes, call: NodeScheduleCall): P
   const home = answerers[answers.findIndex(({ has_schedules: has }) => has)]
   if (home !== undefined) return askOne(nodes, home, call)
   return unavailable(
-    `a replicated queue needs partitions for its schedules: run "tsq cluster grow ${call.topic}"`,
+    `queue ${call.topic} takes schedules once it has moved to its leader; "tsq status" says what it waits for`,
   )
 }
 

@@ -1,6 +1,5 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import { unescape } from 'node:querystring'
 import { promisify } from 'node:util'
 
 import { PADDING_BYTE } from '@tsq/broker'
@@ -86,20 +85,9 @@ function leftOut(dataPath: string, { files }: Manifest): string[] {
     .list(path.join(dataPath, 'adopted'))
     .filter((name) => !files.some((file) => file.path.startsWith(`adopted/${name}/`)))
     .map((name) => `skipped adopted/${name}: it is an incomplete copy of a replica stream`)
-  const shards = system.list(path.join(dataPath, 'shards'))
-  const partitioned = shards
-    .map((shard) => path.join(dataPath, 'shards', shard, 'topics'))
-    .flatMap((folder) => (fs.existsSync(folder) ? system.list(folder) : []))
-    .filter((name) => !/^[.+]/.test(name))
-    .map((name) => unescape(name))
-  if (shards.length > 0) {
+  if (system.list(path.join(dataPath, 'shards')).length > 0)
     notes.push(
-      'skipped shards/: partitioned topics are stored in NATS; back them up with --replicate-to',
-    )
-  }
-  if (partitioned.length > 0)
-    notes.push(
-      `not covered: ${[...new Set(partitioned)].toSorted().join(', ')}, and any other partitioned topic`,
+      "skipped shards/: replicated topics are in the cluster's backup, with --replicate-to",
     )
   return notes
 }

@@ -68,7 +68,7 @@ export async function restoreBackup(
     manifest,
     hasAdopted
       ? [
-          'the backup has messages adopted from a failed node; nsqd delivers them only with --replicate-to',
+          'the backup has replicated messages of another node; nsqd delivers them only with --replicate-to',
         ]
       : [],
   )

@@ -3,32 +3,28 @@ import type { Metrics } from '@tsq/daemon'
 
 import { natsMetrics } from './nats-metrics.ts'
 
-/** Metrics of replica streams and adoption. Registered only with `--replicate-to`. */
+/** Metrics of replication. Registered only with `--replicate-to`. */
 export function replicationMetrics(metrics: Metrics, view: ReplicationView): void {
   streamMetrics(metrics, view)
   natsMetrics(metrics, view)
   metrics.gauge({
-    name: 'nsqd_replication_silent_homes',
-    help: 'failed nodes whose backlog has not been adopted yet, as seen by this node',
+    name: 'nsqd_replication_unmoved',
+    help: 'topics that this node has failed to move to their leader, and streams of absent nodes that it cannot restore',
     read: () =>
+      (view.unmoved?.length ?? 0) +
       view.silent.filter(({ why }) => !['quiet', 'stopped', 'damaged'].includes(why)).length,
-  })
-  metrics.gauge({
-    name: 'nsqd_replication_adopted_depth',
-    help: 'adopted messages that this node still has to deliver',
-    read: () => view.adopted.reduce((sum, { depth = 0 }) => sum + depth, 0),
   })
 }
 
 function streamMetrics(metrics: Metrics, view: ReplicationView): void {
   metrics.gauge({
     name: 'nsqd_replication_up',
-    help: '1 while the replica stream is writable; otherwise publishes to replicated topics are refused',
+    help: '1 while this node can write to NATS; otherwise publishes to replicated topics are refused',
     read: () => Number(view.state === 'open' || view.state === 'stating'),
   })
   metrics.gauge({
     name: 'nsqd_replication_full',
-    help: '1 while the replica stream is not writable because NATS is out of storage',
+    help: '1 while this node cannot write because NATS is out of storage',
     read: () => Number(view.state === 'full'),
   })
   metrics.gauge({
@@ -58,7 +54,7 @@ function streamMetrics(metrics: Metrics, view: ReplicationView): void {
   })
   metrics.gauge({
     name: 'nsqd_replication_without_copy_bytes',
-    help: 'bytes of older messages awaiting the initial sync, which exist only on the local disk',
+    help: 'bytes of replicated topics that have not moved to their leader yet, and exist only on the local disk',
     read: () => view.unreplicatedBytes,
   })
   metrics.counter({
@@ -68,12 +64,12 @@ function streamMetrics(metrics: Metrics, view: ReplicationView): void {
   })
   metrics.gauge({
     name: 'nsqd_replication_home_bytes',
-    help: 'size of the replica stream',
+    help: 'size of the streams that this node writes in NATS',
     read: () => view.streamBytes,
   })
   metrics.counter({
     name: 'nsqd_replication_copied_forward_bytes_total',
-    help: 'bytes copied forward by compaction of the replica stream',
+    help: 'bytes copied forward by compaction of the streams in NATS',
     read: () => view.totals.copiedForwardBytes,
   })
   metrics.counter({

@@ -89,7 +89,7 @@ test('the schedules of a failed node wait for partitions, and do not return with
   await world.destroyFirst()
   await world.cluster.timeline.pass(30_000)
   const failing = world.cluster.listening.flatMap((node) => statsOf(node).failing_schedules ?? [])
-  assert.match(failing[0]!.error, /tsq cluster grow/)
+  assert.match(failing[0]!.error, /until they have moved/)
   assert.equal(
     (await call(world, world.b, { op: 'unschedule', id: 'a' })).code,
     'SCHEDULES_UNAVAILABLE',

@@ -206,16 +206,11 @@ function namesOf(nodes: readonly SurveyedNode[], isReplicated: (topic: string) =
       }
       if (isOwn && isReplicated(topic)) {
         problems.push(
-          `${name} is only on ${listed(copies.map(({ host }) => host))}. The node that takes over a lost machine gets its channels, and unread messages would then fill NATS. Give the channel one name on all nodes, or leave ${topic} out of --replicate`,
+          `${name} is only on ${listed(copies.map(({ host }) => host))}. A channel of a replicated topic reads the whole topic, and not only its host's messages. Give the channel one name on all nodes, or keep ${topic} local by leaving it out of --replicate`,
         )
       } else if (hosts.length < copies.length) {
         cautions.push(
-          `${name} has consumers only on ${listed(hosts)}, so its messages pile up on the other nodes${isReplicated(topic) ? ' and in NATS' : ''}`,
-        )
-      }
-      if (!isOwn && isReplicated(topic) && holders.length < nodes.length) {
-        cautions.push(
-          `${topic} is only on ${listed(holders.map(({ host }) => host))}, but any node may come to deliver it, so the consumers of ${name} must use nsqlookupd or connect to all nodes`,
+          `${name} has consumers only on ${listed(hosts)}, ${isReplicated(topic) ? `which will get the whole topic, including the other nodes' backlog. To keep it on each host, leave ${topic} out of --replicate` : 'so its messages pile up on the other nodes'}`,
         )
       }
       const agents = read.flatMap(({ clients }) => clients!.map((one) => one.user_agent ?? ''))

@@ -4,7 +4,7 @@ import { type Answer, cannotTell } from '../answers.ts'
 import { Application } from '../application.ts'
 import { Comparison } from '../comparison.ts'
 import { isDelivery, type Script, type Step } from '../script.ts'
-import { isUnpartitioned } from '../setup.ts'
+import { isLocal } from '../setup.ts'
 import { Process } from './process.ts'
 import { type Kind, ORACLE, SimulatedSetup } from './setups.ts'
 
@@ -82,7 +82,7 @@ export async function findMismatch(original: Script, kind: Kind): Promise<Mismat
   const comparison = new Comparison(original, kind)
   const { script } = comparison
   const expected = await askOracle(script)
-  const mayBeUnsure = isUnpartitioned(kind)
+  const mayBeUnsure = isLocal(kind)
   return play(script, kind, async (take, setup) => {
     for (const [at, step] of script.steps.entries()) {
       let answer = await take(step)

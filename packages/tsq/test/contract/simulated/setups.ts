@@ -7,7 +7,7 @@ import type { EmbeddedBroker } from '@tsq/queue'
 import { openBroker } from '../../../src/index.ts'
 import { MemoryTable } from '../../simulation/queue/memory-table.ts'
 import type { Fault, Growing } from '../script.ts'
-import { isUnpartitioned, type Setup, type Traits } from '../setup.ts'
+import { isLocal, type Setup, type Traits } from '../setup.ts'
 import { startLookupd } from './lookupd.ts'
 import type { Process } from './process.ts'
 import { runRelay } from './relay.ts'
@@ -34,7 +34,7 @@ export const SETUPS: Readonly<Record<string, Kind>> = {
 
 /** Those that can have a queue, which is one log. */
 export const QUEUE_SETUPS: Readonly<Record<string, Kind>> = Object.fromEntries(
-  Object.entries(SETUPS).filter(([, kind]) => !isUnpartitioned(kind)),
+  Object.entries(SETUPS).filter(([, kind]) => !isLocal(kind)),
 )
 
 /** A cluster takes the most time, so a seed runs one kind with partitions, one without, and one that grows. */

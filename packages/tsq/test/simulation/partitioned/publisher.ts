@@ -1,4 +1,4 @@
-// An application that publishes a few keys through a pool, to a partitioned topic and to one without partitions.
+// An application that publishes a few keys through a pool, to a partitioned topic and to a local one.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 

@@ -140,7 +140,7 @@ async function play(
   }
   history.check(movedTopics.has(CLUSTER_TOPIC), 'a busy pool uses a gateway')
   const staysHome = !isMild || !movedTopics.has(LOCAL_TOPIC)
-  history.check(staysHome, 'a key of an unpartitioned topic stays on its node')
+  history.check(staysHome, 'a key of a local topic stays on its node')
   const violations = [...history.violations, ...cluster.history.violations]
   return { violations, acknowledged: acknowledged.size }
 }

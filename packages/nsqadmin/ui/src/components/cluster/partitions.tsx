@@ -44,18 +44,24 @@ const COLUMNS: readonly Column<Partition>[] = [
   },
 ]
 
+const UNDIVIDED_COLUMNS: readonly Column<Partition>[] = [
+  { id: 'log', label: 'Messages', cell: ({ retired }) => (retired ? 'earlier' : 'current') },
+  ...COLUMNS.slice(1),
+]
+
 export function Partitions({
   partitions = [],
 }: {
   readonly partitions?: readonly Partition[] | undefined
 }) {
   if (partitions.length === 0) return undefined
+  const isDivided = partitions.filter(({ retired }) => !retired).length > 1
   return (
-    <Section title="Partitions">
+    <Section title={isDivided ? 'Partitions' : 'Leader'}>
       <Table
-        label="Partitions of this topic"
+        label={isDivided ? 'Partitions of this topic' : 'Leader of this topic'}
         prefix="partitions."
-        columns={COLUMNS}
+        columns={isDivided ? COLUMNS : UNDIVIDED_COLUMNS}
         rows={partitions}
         keyOf={({ partition }) => String(partition)}
       />

@@ -1,16 +1,14 @@
 // The icon of replicated topics, and the replication section of a node's page.
 
-import type { AdoptedStream, Replication } from '@tsq/admin'
+import type { Replication } from '@tsq/admin'
 import { Badge, Notice, Tile, Tiles, VisuallyHidden } from '@tsq/ui'
 import { formatBytes, formatCount } from '@tsq/ui/format'
 
 import type { TopicSummary } from '../../../../src/api.ts'
 import { formatWait } from '../../lib/stats/lag.ts'
-import { replicationStatus, adoptionStatus } from '../../lib/stats/replication.ts'
-import { countColumn } from '../tables/columns.tsx'
+import { replicationStatus } from '../../lib/stats/replication.ts'
 import { Section } from '../layout/page.tsx'
 import styles from './replication.module.css'
-import { Table, type Column } from '../tables/table.tsx'
 
 const MEANING = 'Replicated: its messages survive the loss of a node'
 
@@ -58,69 +56,27 @@ export function DurabilityLabel({ topic }: { readonly topic: TopicSummary | unde
   return <Badge title={LEVELS[topic.durability]}>{topic.durability}</Badge>
 }
 
-const STREAM_HINT = 'In NATS, the name of the stream has the prefix TSQ_'
-
-const ADOPTED_COLUMNS: readonly Column<AdoptedStream>[] = [
-  { id: 'from', label: 'From', cell: ({ from }) => from },
-  {
-    id: 'state',
-    label: 'State',
-    cell: (stream) => {
-      const { tone, label } = adoptionStatus(stream)
-      return <Badge tone={tone}>{label}</Badge>
-    },
-  },
-  {
-    id: 'left',
-    label: 'Messages left',
-    isNumber: true,
-    cell: ({ depth }) => (depth === null ? '–' : formatCount(depth)),
-  },
-  {
-    id: 'all',
-    label: 'Adopted',
-    isNumber: true,
-    cell: ({ message_count: count }) => (count === null ? '–' : formatCount(count)),
-  },
-  countColumn('bytes', 'Size', ({ bytes }) => bytes, { cell: ({ bytes }) => formatBytes(bytes) }),
-  { id: 'home', label: 'Replica stream', title: STREAM_HINT, cell: ({ home }) => home },
-]
-
 export function NodeReplication({ replication }: { readonly replication: Replication }) {
   const { tone, label, sentence } = replicationStatus(replication)
-  const { adopted, last_ok_ms: lastOk, synced } = replication
+  const { last_ok_ms: lastOk, synced } = replication
   return (
-    <>
-      <Section title="Replication" aside={<Badge tone={tone}>{label}</Badge>}>
-        <Notice tone={tone === 'good' ? 'plain' : tone}>{sentence}</Notice>
-        {synced === false ? <Notice tone="warn">{NOT_SYNCED}</Notice> : undefined}
-        <Tiles>
-          <Tile
-            label="Last acknowledged"
-            value={lastOk === null ? 'never' : `${formatWait(lastOk)} ago`}
-          />
-          <Tile label="Unacknowledged" value={formatBytes(replication.waiting_bytes)} />
-          <Tile label="Not replicated" value={formatBytes(replication.without_copy_bytes)} />
-          <Tile label="Stream size" value={formatBytes(replication.bytes)} />
-          <Tile
-            label="NATS fsync"
-            value={synced === null ? 'unknown' : synced ? 'every write' : 'periodic'}
-          />
-          <Tile label="Replica stream" value={replication.home || '–'} />
-        </Tiles>
-      </Section>
-      {adopted.length === 0 ? undefined : (
-        <Section title="Adopted from other nodes">
-          <Table
-            label="Messages adopted from other nodes"
-            prefix="adopted."
-            columns={ADOPTED_COLUMNS}
-            rows={adopted}
-            keyOf={({ home }) => home}
-          />
-        </Section>
-      )}
-    </>
+    <Section title="Replication" aside={<Badge tone={tone}>{label}</Badge>}>
+      <Notice tone={tone === 'good' ? 'plain' : tone}>{sentence}</Notice>
+      {synced === false ? <Notice tone="warn">{NOT_SYNCED}</Notice> : undefined}
+      <Tiles>
+        <Tile
+          label="Last acknowledged"
+          value={lastOk === null ? 'never' : `${formatWait(lastOk)} ago`}
+        />
+        <Tile label="Unacknowledged" value={formatBytes(replication.waiting_bytes)} />
+        <Tile label="Not replicated" value={formatBytes(replication.without_copy_bytes)} />
+        <Tile label="Size in NATS" value={formatBytes(replication.bytes)} />
+        <Tile
+          label="NATS fsync"
+          value={synced === null ? 'unknown' : synced ? 'every write' : 'periodic'}
+        />
+      </Tiles>
+    </Section>
   )
 }
 

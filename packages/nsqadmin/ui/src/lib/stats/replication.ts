@@ -1,6 +1,6 @@
 // Labels for replication states.
 
-import type { AdoptedStream, Replication } from '@tsq/admin'
+import type { Replication } from '@tsq/admin'
 
 import { formatWait } from './lag.ts'
 
@@ -32,9 +32,9 @@ export function replicationStatus(replication: Replication): StatusLabel {
     case 'stating':
       return {
         tone: 'warn',
-        label: 'initial sync',
+        label: 'copying',
         sentence:
-          'New messages are replicated. Older ones are still being replicated: keep this node until that is done.',
+          'New messages are replicated. Older ones are still moving to their leaders: keep this node until that is done.',
       }
     case 'no quorum':
       return {
@@ -42,7 +42,7 @@ export function replicationStatus(replication: Replication): StatusLabel {
         label: 'no quorum',
         sentence:
           `NATS has not acknowledged a write${lastOk === null ? '' : ` for ${formatWait(lastOk)}`}, so nothing can be published to ` +
-          `replicated topics here. Stored messages are still delivered, except those of partitioned topics.${reason}`,
+          `replicated topics here. Their delivery stops too.${reason}`,
       }
     case 'full':
       return {
@@ -54,27 +54,9 @@ export function replicationStatus(replication: Replication): StatusLabel {
       return {
         tone: 'bad',
         label: 'not connected',
-        sentence: `This node has no open replica stream in NATS. Until it has one, replicated topics are closed here.${reason}`,
+        sentence: `This node has not reached NATS. Until it does, replicated topics are closed here.${reason}`,
       }
     default:
       return { tone: 'plain', label: state, sentence: error }
-  }
-}
-
-/** The progress of adopting a dead node's messages. */
-export function adoptionStatus({
-  state,
-  bytes,
-  read_bytes: read,
-}: AdoptedStream): Omit<StatusLabel, 'sentence'> {
-  switch (state) {
-    case 'reading':
-      return { tone: 'warn', label: `restoring, ${Math.floor((100 * read) / Math.max(bytes, 1))}%` }
-    case 'served':
-      return { tone: 'warn', label: 'delivering' }
-    case 'settled':
-      return { tone: 'good', label: 'all delivered' }
-    default:
-      return { tone: 'plain', label: state }
   }
 }

@@ -131,16 +131,16 @@ export const TOPICS = {
     },
   },
   'POST /topic/grow': {
-    summary: "Move a topic's logs on all nodes into partitions",
+    summary: "Move a topic's logs to its leader now, and report the progress",
     notes:
-      'Needs replication. Any node acts for the cluster. It responds within a few seconds and continues in the background, so repeat the request until `state` is `done`.',
+      'Needs replication. The nodes also do this by themselves. Any node acts for the cluster. It responds within a few seconds and continues in the background, so repeat the request until `state` is `done`.',
     permission: 'manage',
     required: { topic },
     optional: {
       partitions: count(
-        'The partition count, unless the topic is partitioned already. With 0 its messages stay, and all nodes get its channels, settings and pauses.',
+        'The partition count, if the topic has no leader yet. Otherwise use the setting `partitions`.',
         {
-          minimum: 0,
+          minimum: 1,
           default: 1,
           maximum: MAX_PARTITIONS,
         },
