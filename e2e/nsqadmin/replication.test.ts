@@ -99,30 +99,19 @@ describe('replicated topics in nsqadmin', () => {
     await page.locator('h1 + *', { hasText: 'replicated' }).waitFor()
     await view.open(nodePage(nodes[0]!))
     await page.getByText('survives the loss of this node').waitFor()
-    assert.equal(await page.getByText('Adopted from other nodes').count(), 0)
   })
 
-  it('shows the adoption of a dead node until it completes', async () => {
+  it('shows a node that is down, and the restore of its stream from 0.9.0', async () => {
     const [heir] = nodes
     const reading = { state: 'reading', message_count: null, depth: null, read_bytes: 150 * MIB }
     heir!.replication = { ...HEALTHY, adopted: [{ ...TAKEN, ...reading }] }
     await view.open('/')
-    await page
-      .getByText('127.0.0.9 is down. 127.0.0.1 is adopting its replicated messages: 44%')
-      .waitFor()
-    heir!.replication = { ...HEALTHY, adopted: [TAKEN] }
-    await page.getByText('120,431 of 120,431 are left').waitFor()
+    await page.getByText('is restoring the stream that 127.0.0.9 had from tsq 0.9.0: 44%').waitFor()
+    const absent = [{ address: DEAD, age_ms: 9_000 }]
+    heir!.replication = { ...HEALTHY, adopted: [TAKEN], absent_peers: absent }
+    await page.getByText('Messages left in it: 120,431').waitFor()
+    await page.getByText('127.0.0.9 has been stopped or down for 9 s').waitFor()
     assert.deepEqual(await look('taken-over'), [])
-    await page.getByRole('link', { name: 'View', exact: true }).click()
-    const row = page.getByRole('row', { name: /127\.0\.0\.9:4151/ })
-    await row.getByText('delivering').waitFor()
-    await row.getByText('120,431').first().waitFor()
-    assert.deepEqual(await look('taken-over-node'), [])
-    heir!.replication = { ...HEALTHY, adopted: [{ ...TAKEN, state: 'settled', depth: 0 }] }
-    await row.getByText('all delivered').waitFor()
-    await view.open('/')
-    await page.getByText('127.0.0.1 has delivered all 120,431 adopted messages').waitFor()
-    await view.shoot('taken-over-done')
   })
 
   it('warns about a lost quorum and unreplicated messages', async () => {

@@ -266,9 +266,14 @@ test('a channel that a node already gives to one host stays there', () => {
   assert.doesNotMatch(plan.machines[0]!.kept!.options, /host_channels/)
 })
 
-test('a replicated topic that only one node has needs consumers on all', () => {
-  const nodes = [node('a', '', topics('t', { c: 'go' })), node('b'), node('c')]
-  assert.match(propose(EMPTY, nodes, 't').cautions.join(), /t is only on a.*connect to all nodes/)
+test('consumers on one host are told that they will get all of a replicated topic', () => {
+  const nodes = HOSTS.map((host) => {
+    const clients = host === 'a' ? [{ user_agent: 'go' }] : []
+    const channels = [{ channel_name: 'c', deferred_count: 0, clients }]
+    return node(host, '', { topics: [{ topic_name: 't', channels }] })
+  })
+  const { cautions } = propose(EMPTY, nodes, 't')
+  assert.match(cautions.join(), /only on a, which will get the whole topic.*leave t out of/)
 })
 
 test('only a pause on all nodes is recorded, and an idle channel is named', () => {

@@ -72,11 +72,10 @@ test('the load balancer follows names in DNS, without depending on it', () => {
   assert.deepEqual(text.match(/^ .*:4150 .* resolvers .*/gm), [backup, backup])
 })
 
-test('init advises auto_create_topics until it is set', async () => {
+test('init gives every machine the options of nsqd.extra.cfg', async () => {
   const extra = read('nsqd.extra.cfg')
-  assert.match((await init()).out, /set "auto_create_topics = false" in \S+nsqd.extra.cfg/)
   writeFileSync(at('nsqd.extra.cfg'), extra.replace('# auto_create', 'auto_create'))
-  assert.doesNotMatch((await init()).out, /auto_create_topics/)
+  await init()
   assert.match(read('machines/b.example/nsqd.cfg'), /^auto_create_topics = false$/m)
 })
 
