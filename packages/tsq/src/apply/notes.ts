@@ -22,7 +22,6 @@ export async function pauseNotes(
   }
   for (const change of changes.filter(repartitions)) {
     const topic = running.get(change.topic)!
-    const isFirst = topic.partitions === undefined
     const keepsKeys = Number(settingsOf(change)['partitions']) <= 1
     const obstacle = keepsKeys ? undefined : await obstacleToResize(cluster, topic)
     const effect =
