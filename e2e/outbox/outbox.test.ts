@@ -85,7 +85,7 @@ test(
 
     await using relay = await startRelay(url, nsqd, '--table=order', '--max-msg-size=2000')
     await emptied(db, '"order"')
-    assert.doesNotMatch(relay.output, /does not deduplicate|not partitioned/)
+    assert.doesNotMatch(relay.output, /does not deduplicate|no single leader/)
     assert.equal((await nsqd.topic('t'))?.durability, 'synced')
     const status = await statusOf('order')
     assert.deepEqual([status.pending, status.failed, status.hasRelay], [0, 4, true])

@@ -68,7 +68,7 @@ export class TopicCheck {
       }
       if (this.#nodeCount() > 1 && lacks('partitions')) {
         warn(
-          `the topic is not partitioned, so while an nsqd is down its rows go to another, which can duplicate or reorder them; with replication, run "tsq cluster grow ${topic}"`,
+          `the topic has no single leader, so while an nsqd is down its rows go to another, which can duplicate or reorder them; with replication, run "tsq topic set ${topic} durability=replicated"`,
         )
       }
     } catch (error) {

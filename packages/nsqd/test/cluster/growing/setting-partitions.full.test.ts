@@ -16,7 +16,7 @@ function assertPartitioned({ settings, warnings }: Reply, count: number, warning
 test('while a node is down, searches cannot tell until its log has moved', async () => {
   const world = await unmovedWorld()
   await world.stop(world.a)
-  const warning = /is down.*on 10\.0\.0\.1:2 remain outside.*tsq cluster grow q/
+  const warning = /no messages were moved: 10\.0\.0\.1:2 is down/
   assertPartitioned(await world.set({ partitions: 2 }), 2, warning)
   assert.equal(await world.find(1), CANNOT_TELL)
   await world.resume(world.a)
@@ -100,7 +100,11 @@ test('a pause on one node holds for all partitions', async () => {
 test('without room for a copy, the messages stay and are delivered', async () => {
   const world = await unmovedWorld()
   world.cluster.nats.space = { freeBytes: 10, isLow: false }
-  assertPartitioned(await world.set({ partitions: 2 }), 2, /NATS has 0 MiB free.*remain outside/)
+  assertPartitioned(
+    await world.set({ partitions: 2 }),
+    2,
+    /no messages were moved.*NATS has 0 MiB free/,
+  )
   assert.notEqual((await world.receive(world.b)).length, 0)
 })
 
@@ -108,7 +112,11 @@ test('a large log without an order or ids does not delay the request', async (t)
   const world = await unmovedWorld()
   await world.must(world.a, 'POST /pub?topic=plain')
   t.mock.getter(world.first.broker.find('plain')!.log, 'diskBytes', () => 2 ** 30)
-  assertPartitioned(await world.set({ partitions: 2 }, 'plain'), 2, /too long.*remain outside/)
+  assertPartitioned(
+    await world.set({ partitions: 2 }, 'plain'),
+    2,
+    /no messages were moved.*too long/,
+  )
 })
 
 test('a topic that becomes a queue gets its default count although the copy fails', async (t) => {
@@ -124,5 +132,5 @@ test('a topic that becomes a queue gets its default count although the copy fail
       defaults: { partitions: 2 },
     },
   )
-  assertPartitioned(declared, 2, /could not be read.*tsq cluster grow plain/)
+  assertPartitioned(declared, 2, /no messages were moved.*could not be read/)
 })

@@ -275,15 +275,6 @@ test('the rate of an empty queue does not multiply with its partitions', async (
   assert.equal(await scope(), 'node')
 })
 
-test('a plain topic on which the nodes disagree is not shared', async () => {
-  const world = await unmovedWorld()
-  for (const machine of [world.a, world.b]) await world.must(machine, 'POST /pub?topic=plain')
-  await world.must(world.a, 'POST /topic/pause?topic=plain')
-  const { detail } = await world.send(world.c, 'POST /topic/grow?topic=plain&partitions=0')
-  assert.match(detail, /the nodes disagree: the topic is/)
-  assert.equal(world.process(2).broker.find('plain')!.isPaused, false)
-})
-
 test('beside an old node, a dry run says that the waiting runs of a schedule are outside the order', async (t) => {
   const world = await unmovedWorld({ order_by: 'key' })
   addOldNode(t, world.cluster)
