@@ -5,6 +5,7 @@ import type { Mutant } from './mutant.ts'
 const SHARED = 'broker/dist/src/channel/order/across/shared-keys.js'
 const ROUNDS = 'broker/dist/src/channel/order/across/rounds.js'
 const CLUSTER = 'cluster/dist/src/partitions'
+const REMOVAL = `${CLUSTER}/retired/removal.js`
 
 function mutantsCaughtBy(caughtBy: string) {
   return (name: string, file: string, text: string, replacement: string): Mutant => {
@@ -15,6 +16,10 @@ function mutantsCaughtBy(caughtBy: string) {
 const inLog = mutantsCaughtBy('packages/broker/test/channel/order/other-logs.test.ts')
 const ordered = mutantsCaughtBy('packages/nsqd/test/cluster/retired/order.full.test.ts')
 const grown = mutantsCaughtBy('packages/nsqd/test/cluster/growing/order.full.test.ts')
+const removed = mutantsCaughtBy('packages/nsqd/test/cluster/retired/removal.full.test.ts')
+const migrated = mutantsCaughtBy(
+  'packages/nsqd/test/cluster/simulation/retired/queues.full.test.ts',
+)
 const simulated = mutantsCaughtBy(
   'packages/nsqd/test/cluster/simulation/retired/retired.full.test.ts',
 )
@@ -66,6 +71,51 @@ export const RETIRED_MUTANTS: readonly Mutant[] = [
   inLog('uses an answer after it has yielded', ROUNDS, 'this.#open.delete(sequence);', ''),
   inLog('takes a log that has made a claim for idle', ROUNDS, 'this.#idleUntilMs.delete(id);', ''),
   inLog('lets a retired log skip an idle one', ROUNDS, 'others.retiredAtMs === undefined', 'true'),
+  removed('removes a partition with dead letters', REMOVAL, 'isNeeded ? undefined :', ''),
+  removed('removes a partition that remembers ids', REMOVAL, 'hasHistory(part) ||', ''),
+  removed(
+    'leaves a partition drained that has a message',
+    REMOVAL,
+    'listed.isDrained && with',
+    'undefined && with',
+  ),
+  removed(
+    'removes a partition beside an old node',
+    REMOVAL,
+    "lacking('homes').length > 0",
+    "lacking('homes').length < 0",
+  ),
+  removed(
+    'leaves the log of a removed partition after a failover',
+    REMOVAL,
+    'clock.now() < this.#searchAtMs',
+    'true',
+  ),
+  removed(
+    'renumbers a partition that a former count probes',
+    `${CLUSTER}/retired/layout-changes.js`,
+    '!isDrained && movedAt === undefined',
+    'false',
+  ),
+  removed(
+    'goes on probing a drained partition',
+    `${CLUSTER}/coordinator/routing.js`,
+    'known?.forgetDrained(layout);',
+    '',
+  ),
+  removed(
+    'restores a log without its partition',
+    'cluster/dist/src/backup/restored-entries.js',
+    'removed.length > 0',
+    'false',
+  ),
+  migrated('seems idle until a promoted job is chosen', SHARED, 'this.#rounds.announce();', ''),
+  migrated(
+    'migrates a queue beside an old node',
+    `${CLUSTER}/migrations/spread-queues.js`,
+    "peers.lacking('homes').length > 0",
+    'false',
+  ),
   grown(
     "puts a node's own log before an adopted one",
     `${CLUSTER}/conversion/conversion.js`,

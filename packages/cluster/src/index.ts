@@ -28,6 +28,7 @@ export {
   joinedEpochs,
   settingsOf,
   type TopicEntry,
+  undrainedPartitions,
   unfinishedRestore,
   widthOf,
 } from './partitions/catalog/entry.ts'

@@ -141,9 +141,12 @@ class ClusterBackup {
     for (const { entry } of before.values()) {
       const { name, layout, deleted } = entry
       if (layout === undefined || after.get(name)?.entry.deleted !== deleted) continue
+      const remaining = allPartitions(after.get(name)?.entry.layout)
       // Partitions beyond this count are new, and may have no stream yet.
       const formerCount = Math.max(0, ...Object.keys(layout.formerCounts ?? {}).map(Number))
       for (const [number, { shard }] of allPartitions(layout).entries()) {
+        // A retired partition may have been removed since.
+        if (!remaining.some((one) => one.shard === shard)) continue
         if (layout.isRestoring === true) {
           this.#losses.push({ shard, text: `the restore of topic ${name} was not complete` })
         } else if (this.#shards.get(shard)?.logs.has(name) !== true) {

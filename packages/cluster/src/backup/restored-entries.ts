@@ -9,6 +9,7 @@ import {
   markImplied,
 } from '../partitions/catalog/changes.ts'
 import {
+  allPartitions,
   countSince,
   channelIn,
   impliedIn,
@@ -70,13 +71,21 @@ export function beginRestore(
   copyScopes(entry, saved, true)
   entry.restore = { ...entry.restore, countSince: countSince(saved) }
   // These prefixes are for the empty logs that leaders create until the restored ones replace them.
-  const renew = (one: Partition): Partition => ({ ...one, idPrefix: newIdPrefix() })
+  const renew = (one: Partition): Partition => ({
+    ...one,
+    isDrained: undefined,
+    idPrefix: newIdPrefix(),
+  })
+  // The entry is newer than the logs, so a partition that it calls drained or lacks may have messages.
+  const removed = [...logs.keys()]
+    .filter((shard) => !allPartitions(saved.layout).some((one) => one.shard === shard))
+    .map((shard): Partition => ({ shard, idPrefix: newIdPrefix(), movedAt: version }))
   const { partitions, retired, formerCounts, joinsNumbers, hadSplitNumbers, rekeyedAt } =
     saved.layout
   entry.layout = {
     generation: version,
     partitions: partitions.map(renew),
-    retired: retired?.map(renew),
+    retired: removed.length > 0 ? [...(retired ?? []).map(renew), ...removed] : retired?.map(renew),
     formerCounts,
     ...(joinsNumbers && { joinsNumbers }),
     ...(hadSplitNumbers && { hadSplitNumbers }),

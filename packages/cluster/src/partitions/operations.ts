@@ -29,6 +29,7 @@ import { Deadline } from './deadline.ts'
 import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
 import { fixesKeys, untilUpgraded } from './fixed-keys.ts'
 import { NumberKeysMigration } from './migrations/number-keys.ts'
+import { SpreadQueuesMigration } from './migrations/spread-queues.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
 import { NO_LOG, SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
@@ -71,6 +72,7 @@ interface KnownLayout {
 export class Operations {
   readonly resizer: Resizer
   readonly numberKeys: NumberKeysMigration
+  readonly spreadQueues: SpreadQueuesMigration
   readonly converter: Converter
   /** Called after a change that has left a topic without partitions. */
   ensureHome: (name: TopicName) => Promise<void> = () => Promise.resolve()
@@ -82,6 +84,9 @@ export class Operations {
     this.#context = context
     this.resizer = new Resizer(context)
     this.numberKeys = new NumberKeysMigration(context, this.resizer)
+    this.spreadQueues = new SpreadQueuesMigration(context, (name) =>
+      this.change(name, { kind: 'set', values: { partitions: 1 } }),
+    )
     this.converter = new Converter(context, (name) => this.confirm(name))
   }
 

@@ -2,7 +2,7 @@
 // pending ids decides that, so it needs no state of its own to outlast a restart or a failover.
 
 import { idStateIn, IntentReader, type TopicPart } from '@tsq/broker'
-import { allPartitions, type Coordinator, SCHEDULES_SHARD, settingsOf } from '@tsq/cluster'
+import { type Coordinator, SCHEDULES_SHARD, settingsOf, undrainedPartitions } from '@tsq/cluster'
 import type { Run, ScheduleEntry } from '@tsq/cluster/catalog'
 import { HEADERS_LENGTH_BYTES, type TopicName } from '@tsq/protocol'
 
@@ -41,7 +41,7 @@ export async function isPendingElsewhere(
   const { generation, formerCounts = {} } = entry.layout
   const { order_by: orderBy = 'off' } = settingsOf(entry)
   const asksAll = orderBy !== 'off' || Object.keys(formerCounts).length > 0
-  const possible = allPartitions(entry.layout)
+  const possible = undrainedPartitions(entry.layout)
     .filter(({ movedAt }) => asksAll || movedAt !== undefined)
     .map((one) => one.shard)
   const shards = [...new Set([SCHEDULES_SHARD, ...possible])].filter((one) => one !== shard)

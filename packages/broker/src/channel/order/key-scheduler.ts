@@ -180,6 +180,7 @@ export class KeyScheduler implements Order {
         : this.lookahead.limit(this.index.readyKeys, unread, hasConsumers),
     )
     this.#indexer.endTurn()
+    this.#shared?.endTurn()
     if (window.cursor !== this.#cursor) this.#context.onChanged()
     return this.readyCount > readyCount || (!couldDeliver && unread > 0 && this.canDeliverAtCursor)
   }

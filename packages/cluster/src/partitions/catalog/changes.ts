@@ -404,7 +404,7 @@ export function finishResize(entry: TopicEntry, paused: Layout, placement: Place
   if (count !== layout.partitions.length) entry.settings['partitions'] = { value: count, version }
   entry.layout = {
     generation: version,
-    partitions: all.slice(0, count),
+    partitions: all.slice(0, count).map((one) => ({ ...one, isDrained: undefined })),
     retired: all.slice(count),
     formerCounts: { ...layout.formerCounts, [layout.partitions.length]: version },
     ...((layout.joinsNumbers ?? migrates) && { joinsNumbers: true }),

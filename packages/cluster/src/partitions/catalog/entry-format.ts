@@ -96,7 +96,12 @@ function storingApart<T extends Scope>(name: string, codec: Codec<T>): Codec<T> 
 }
 
 const PARTITIONS = array(
-  object<Partition>({ shard: 'shard', idPrefix: 'idPrefix', movedAt: 'movedAt' }),
+  object<Partition>({
+    shard: 'shard',
+    idPrefix: 'idPrefix',
+    movedAt: 'movedAt',
+    isDrained: 'isDrained',
+  }),
 )
 
 const LAYOUT = object<Layout>({

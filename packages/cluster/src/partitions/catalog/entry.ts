@@ -60,13 +60,15 @@ export interface Partition {
   readonly idPrefix: number
   /** The version that made a node's log this partition. It may have any id, whatever the hash says. */
   readonly movedAt?: number | undefined
+  /** Set on a retired partition that has no message, id or schedule. It may still have dead letters and records. */
+  readonly isDrained?: true | undefined
 }
 
 export interface Layout {
   /** The version that made this layout. Leaders refuse publishes that were routed by another. */
   readonly generation: number
   readonly partitions: readonly Partition[]
-  /** Those that a lower count has left without publishes. They keep their logs, and their numbers follow the others'. */
+  /** Those that a lower count has left without publishes. They keep their logs until those are empty, and their numbers follow the others'. */
   readonly retired?: readonly Partition[] | undefined
   /** For each earlier count of partitions, the version that replaced it. A count is removed once its ids have expired. */
   readonly formerCounts?: Readonly<Record<string, number>> | undefined
@@ -103,6 +105,12 @@ export function allPartitions(layout: Layout | undefined): Partition[] {
 /** How many partitions take publishes, or are about to, whichever is more. */
 export function widthOf(layout: Layout | undefined): number {
   return Math.max(layout?.partitions.length ?? 0, layout?.resize?.count ?? 0)
+}
+
+/** Those that may have a message with an id, or a schedule. */
+export function undrainedPartitions(layout: Layout | undefined): Partition[] {
+  const retired = layout?.retired?.filter(({ isDrained }) => !isDrained) ?? []
+  return [...(layout?.partitions ?? []), ...retired]
 }
 
 /** Something that a partitioned topic's logs do once. */

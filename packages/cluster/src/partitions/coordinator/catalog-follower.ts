@@ -94,6 +94,8 @@ export class CatalogFollower {
       this.#components
     departure.entryChanged(entry, isNew)
     operations.resizer.entryChanged(entry)
+    operations.spreadQueues.entryChanged(entry)
+    this.#components.removal.entryChanged(entry)
     const isNewLayout =
       entry.layout?.generation !== this.#routing.routers.get(entry.name)?.generation
     this.hasHadPartitions ||=

@@ -21,6 +21,7 @@ import type { Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import type { AskNode, ReachWatch } from '../reach.ts'
 import type { RemoteDelivery } from '../remote/remote-delivery.ts'
+import type { Removal } from '../retired/removal.ts'
 import type { Shards } from '../shards/shards.ts'
 import type { ClusterTransport } from '../../replication/transport.ts'
 import type { Participant } from '../conversion/participant.ts'
@@ -70,6 +71,7 @@ export interface Components {
   readonly peers: Peers
   readonly reachWatch: ReachWatch
   readonly remote: RemoteDelivery
+  readonly removal: Removal
   readonly requests: Requests
   readonly restored: RestoredNode
   readonly shards: Shards

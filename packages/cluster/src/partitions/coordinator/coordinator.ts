@@ -28,6 +28,7 @@ import { Requests } from '../peers/requests.ts'
 import { type Reach, ReachWatch } from '../reach.ts'
 import { RemoteDelivery } from '../remote/remote-delivery.ts'
 import { KeyClaims } from '../retired/key-claims.ts'
+import { Removal } from '../retired/removal.ts'
 import { isFlapping } from '../shards/placement.ts'
 import { Shards } from '../shards/shards.ts'
 import { StoredTombstones } from '../stored-tombstones.ts'
@@ -204,6 +205,7 @@ export class Coordinator {
       peers,
       reachWatch: this.reachWatch,
       remote,
+      removal: new Removal({ ...streams, ...shared }),
       requests,
       restored,
       shards: this.shards,

@@ -51,7 +51,10 @@ export class Routing implements RouterHost {
   routerOf(entry: TopicEntry): Router | undefined {
     const { name, layout } = entry
     const known = this.#routers.get(name)
-    if (known?.isFor(entry) ?? layout === undefined) return known
+    if (known?.isFor(entry) ?? layout === undefined) {
+      known?.forgetDrained(layout!)
+      return known
+    }
     if (known !== undefined) known.isClosed = true
     this.#routers.delete(name)
     if (layout !== undefined) this.#routers.set(name, new Router(entry, layout, this))

@@ -85,10 +85,12 @@ export class Ticker {
 
   /** The part of a tick that new partitions wait for, and which therefore also runs in between. */
   maintain(): void {
-    const { catalog, operations, shards, topics } = this.#components
+    const { catalog, operations, removal, shards, topics } = this.#components
     topics.createPartitioned()
     operations.resizer.resumeAbandoned()
     operations.numberKeys.tick()
+    operations.spreadQueues.tick()
+    removal.tick()
     this.#routing.expireProbes()
     const used = [...ShardUse.of(catalog.entries).shards, ...this.#otherShards]
     shards.poll(used).catch((error: unknown) => this.#context.broker.onDefect(error))

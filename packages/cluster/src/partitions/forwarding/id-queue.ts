@@ -40,8 +40,8 @@ export interface WaitingPublish {
 /** What the queues of one topic share. */
 export interface SharedIds {
   readonly target: Target
-  /** Of all partitions, including retired ones. */
-  readonly shards: readonly number[]
+  /** Of all partitions that may have ids, including retired ones. */
+  shards: readonly number[]
   readonly intents: IntentReader
   readonly requests: IdRequests
   /** The work of the queues that are not empty. */

@@ -22,8 +22,10 @@ import {
 import {
   allPartitions,
   type Layout,
+  type Partition,
   settingsOf,
   type TopicEntry,
+  undrainedPartitions,
   unfinishedRestore,
 } from '../catalog/entry.ts'
 import type { IdRequests } from '../ids/id-requests.ts'
@@ -85,9 +87,11 @@ export class Router implements TopicRouter, Routes {
   readonly #routes: readonly { readonly shard: number; readonly forwarder: Forwarder }[]
   readonly #partitioner: Partitioner
   readonly #pause: string | undefined
-  /** The shard of each partition, by partition number. */
-  readonly #shards: readonly number[]
-  readonly #former: readonly FormerRouting[]
+  /** The partitions that may have ids. */
+  #undrained: readonly Partition[]
+  /** The shard of each partition, by the number that it had when the router was made. Undefined once it is drained. */
+  #shards: readonly (number | undefined)[]
+  #former: readonly FormerRouting[]
   /** The former routings whose ids may still be within `dedupe_for`. */
   #probed: readonly FormerRouting[]
   /**
@@ -140,13 +144,14 @@ export class Router implements TopicRouter, Routes {
             })),
     )
     this.#probed = this.#former
-    const moved = allPartitions(layout).filter(({ movedAt }) => movedAt !== undefined)
-    const mayMissIds = dedupeBy !== 'off' && this.#shards.length > 1
-    this.#moved = mayMissIds ? moved.map(({ shard }) => shard) : []
-    if (orderBy === 'off' || dedupeBy === 'off' || this.#shards.length === 1) return
+    this.#undrained = allPartitions(layout)
+    const moved = this.#undrained.filter(({ movedAt }) => movedAt !== undefined)
+    this.#moved = dedupeBy === 'off' ? [] : moved.map(({ shard }) => shard)
+    this.forgetDrained(layout)
+    if (orderBy === 'off' || dedupeBy === 'off' || this.#undrained.length === 1) return
     this.#sharedIds = {
       target: { topic: entry.name, generation },
-      shards: this.#shards,
+      shards: this.#undrained.map(({ shard }) => shard),
       intents: new IntentReader(String(dedupeBy)),
       requests: host.idRequests,
       running: new Set(),
@@ -156,18 +161,34 @@ export class Router implements TopicRouter, Routes {
 
   /**
    * Whether this router routes by the given entry. The generation alone does not tell. Within one, a
-   * conversion can add retired partitions, and a topic with one partition can get other keys.
+   * conversion can add retired partitions, a drained one can get a message, and a topic with one partition can get other keys.
    */
   isFor(entry: TopicEntry): boolean {
     const { layout } = entry
     if (layout?.generation !== this.generation) return false
-    return allPartitions(layout).length === this.#shards.length && keysOf(entry) === this.#keys
+    const isKnown = ({ shard, movedAt }: Partition): boolean =>
+      this.#undrained.some((one) => one.shard === shard && one.movedAt === movedAt)
+    return undrainedPartitions(layout).every(isKnown) && keysOf(entry) === this.#keys
+  }
+
+  /**
+   * Stops asking the partitions that are drained or removed. A new router would not do, because a
+   * connection that always has a publish pending keeps its router.
+   */
+  forgetDrained(layout: Layout): void {
+    this.#undrained = undrainedPartitions(layout)
+    const shards = this.#undrained.map(({ shard }) => shard)
+    this.#shards = this.#shards.map((shard) => shards.find((one) => one === shard))
+    this.#moved = this.#moved.filter((shard) => shards.includes(shard))
+    if (this.#sharedIds !== undefined) this.#sharedIds.shards = shards
+    if (shards.length > 1) return
+    this.#moved = []
+    this.#probed = this.#former = []
   }
 
   get sharedIds(): SharedIds | undefined {
-    return this.#sharedIds !== undefined && this.#host.tracksIds(this.name)
-      ? this.#sharedIds
-      : undefined
+    const isShared = this.#sharedIds !== undefined && this.#undrained.length > 1
+    return isShared && this.#host.tracksIds(this.name) ? this.#sharedIds : undefined
   }
 
   /** Resolves once the publishes that wait for a check of their ids are stored or have failed. */
@@ -212,8 +233,9 @@ export class Router implements TopicRouter, Routes {
   }
 
   #addProber(former: number, current: number): void {
-    if (former === current) return
-    const prober = this.#host.proberOf(this.#shards[former]!)
+    const shard = this.#shards[former]
+    if (former === current || shard === undefined) return
+    const prober = this.#host.proberOf(shard)
     if (!this.#probers.includes(prober)) this.#probers.push(prober)
   }
 

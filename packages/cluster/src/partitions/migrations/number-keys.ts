@@ -8,7 +8,7 @@ import type { OperationsContext } from '../operations-context.ts'
 import type { Resizer } from '../resizer.ts'
 
 /** How long every node must have run, so that no pause falls into a rolling restart. */
-const STABLE_MS = 60_000
+export const STABLE_MS = 60_000
 /** The time between two checks of whether a topic's keys are finished. */
 const CHECK_MS = 60_000
 /** After a pause in which they did not finish. */

@@ -315,6 +315,10 @@ export class ShardLeader implements Leadership {
     this.#updates.addLog(name, idPrefix)
   }
 
+  removeLogs(names: readonly TopicName[]): void {
+    this.#updates.removeLogs(names)
+  }
+
   get aheadOfCatalog(): TopicPart[] {
     return this.#updates.aheadOfCatalog
   }

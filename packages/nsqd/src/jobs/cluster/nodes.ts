@@ -1,6 +1,6 @@
 // The nodes that a call can ask: all nodes of a replicated cluster, and otherwise this node alone.
 
-import { allPartitions, type NoAnswer, type TopicEntry } from '@tsq/cluster'
+import { allPartitions, type NoAnswer, type TopicEntry, undrainedPartitions } from '@tsq/cluster'
 import { isEphemeralName, isScheduleCall, type JobCall, type TopicName } from '@tsq/protocol'
 
 import { CallError } from '../call-error.ts'
@@ -139,7 +139,7 @@ export class Cluster {
       firstPartition: () => {
         if (coordinator === undefined) throw new CallError(503, 'INCOMPLETE', NO_NATS)
         const { layout, outside = [] } = coordinator.catalog.get(topic) ?? {}
-        const [first, ...others] = allPartitions(layout)
+        const [first, ...others] = undrainedPartitions(layout)
         const isOnlyHome =
           outside.length === 0 && others.every(({ movedAt }) => movedAt === undefined)
         return first && { shard: first.shard, leader: leaderOf(first.shard), isOnlyHome }

@@ -8,7 +8,7 @@ export type KeyClaim = readonly [hash0: number, hash1: number, hash2: number, pl
 export interface KeyAnswer {
   /** For each claim, whether the log that answers has nothing that must go first. */
   readonly isFree: readonly boolean[]
-  /** For this long the log has no key at all, unless it makes a claim itself. */
+  /** For this long the log has no key at all, unless it sends a request itself. */
   readonly idleMs: number
 }
 

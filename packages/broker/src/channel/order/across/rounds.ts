@@ -45,6 +45,8 @@ export class Rounds {
   #cancelTimer: (() => void) | undefined
   #isRunning = false
   #hasFailed = false
+  /** Whether the other logs must be asked even without a claim. */
+  #mustAnnounce = false
   #isStopped = false
 
   constructor(others: OtherLogs, context: RoundsContext, claimant: Claimant) {
@@ -63,6 +65,12 @@ export class Rounds {
 
   add(sequence: number): void {
     this.#fresh.add(sequence)
+    if (!this.#hasFailed) this.#start()
+  }
+
+  /** Tells the other logs that this one is not idle. */
+  announce(): void {
+    this.#mustAnnounce = true
     if (!this.#hasFailed) this.#start()
   }
 
@@ -97,8 +105,8 @@ export class Rounds {
     const { clock } = this.#context
     this.#isRunning = false
     if (this.#isStopped) return
-    if (this.#fresh.count > 0 && !this.#hasFailed) return this.#start()
-    if (this.#claimant.blocked.count === 0) {
+    if ((this.#fresh.count > 0 || this.#mustAnnounce) && !this.#hasFailed) return this.#start()
+    if (this.#claimant.blocked.count === 0 && !this.#mustAnnounce) {
       this.#hasFailed = false
       this.#repeatAtMs = Infinity
       return
@@ -169,14 +177,19 @@ export class Rounds {
     const others = this.#others
     this.#claimants.clear()
     this.#open.clear()
-    if (claims.size === 0) return []
+    const announces = this.#mustAnnounce
+    this.#mustAnnounce = false
+    if (claims.size === 0 && !announces) return []
     for (const sequence of claims.keys()) this.#open.add(sequence)
     const startMs = clock.now()
     const listed = [...claims.values()]
     const ids = others.ids.filter((id) => (this.#idleUntilMs.get(id) ?? 0) <= startMs)
     const results = await Promise.allSettled(ids.map((id) => others.ask(id, channel, listed)))
     const answers = results.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))
-    if (answers.length < ids.length) return undefined
+    if (answers.length < ids.length) {
+      this.#mustAnnounce ||= announces
+      return undefined
+    }
     // A retired log always asks. If two logs took each other for idle, neither would learn of a new key.
     if (others.retiredAtMs === undefined) {
       for (const [at, id] of ids.entries())

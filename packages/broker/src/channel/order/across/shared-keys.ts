@@ -49,6 +49,8 @@ export class SharedKeys {
   readonly #lowest: number
   /** No message outside the index has a lower place, because messages are indexed in order. */
   #reached: number
+  /** Whether another log may take this one for idle, also from the answer of a former leader. */
+  #maySeemIdle: boolean
 
   constructor(others: OtherLogs, log: KeyedLog, state: ChannelState, context: RoundsContext) {
     this.others = others
@@ -56,6 +58,7 @@ export class SharedKeys {
     this.#state = state
     this.#context = context
     this.#reached = this.#lowest = others.retiredAtMs === undefined ? EARLIEST_TIME : BACKLOG
+    this.#maySeemIdle = others.retiredAtMs !== undefined
     this.#rounds = new Rounds(others, context, {
       blocked: log.index.blocked,
       claimOf: (sequence) => this.#claimOf(sequence),
@@ -66,6 +69,13 @@ export class SharedKeys {
 
   beginTurn(): void {
     this.mustAsk = !this.#rounds.areAllIdle
+  }
+
+  /** A message makes its claim only once a consumer has room, and newer ones must wait for it before that. */
+  endTurn(): void {
+    if (!this.#maySeemIdle || !this.#log.index.mayHaveKeys) return
+    this.#maySeemIdle = false
+    this.#rounds.announce()
   }
 
   stop(): void {
@@ -172,6 +182,7 @@ export class SharedKeys {
       return true
     })
     const isIdle = hasAllKeys && !index.mayHaveKeys
+    this.#maySeemIdle ||= isIdle && this.others.retiredAtMs !== undefined
     return { isFree, idleMs: isIdle ? this.#state.times.nextDue - this.#context.clock.now() : 0 }
   }
 

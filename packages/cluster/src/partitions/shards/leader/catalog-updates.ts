@@ -159,6 +159,17 @@ export class CatalogUpdates {
     this.update(name)
   }
 
+  /** Deletes logs that the catalog no longer lists. */
+  removeLogs(names: readonly TopicName[]): void {
+    try {
+      for (const name of names) this.#logs.topics!.remove(name)
+    } catch (error) {
+      const text = `cannot delete a log in shard ${this.#leader.shard} - ${(error as Error).message}`
+      this.#context.logger.error(text)
+      this.#leader.onStorageFailure()
+    }
+  }
+
   /**
    * The logs that are not served, because they have a later catalog version than this node has
    * read.

@@ -71,7 +71,7 @@ export class Client {
   call(call: object): Promise<JobAnswer> {
     return this.#repeat(JSON.stringify(call), async () => {
       const reply = await this.attempt(call)
-      return reply !== undefined && 'result' in reply ? reply : undefined
+      return reply !== undefined && ('result' in reply || 'counts' in reply) ? reply : undefined
     })
   }
 
