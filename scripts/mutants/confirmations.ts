@@ -27,13 +27,6 @@ export const CONFIRMATION_MUTANTS: readonly Mutant[] = [
     caughtBy: CASES,
   },
   {
-    name: 'confirmations: confirms a replacement before the adopted log has saved it',
-    file: 'nsqd/dist/src/jobs/operations/replace.js',
-    text: 'confirmRemovals(adopted));',
-    replacement: 'confirmRemovals([]));',
-    caughtBy: CASES,
-  },
-  {
     name: 'confirmations: empties a channel again when an overdue request is repeated',
     file: 'nsqd/dist/src/http/middleware/repeats.js',
     text: 'error instanceof ConfirmationOverdue',

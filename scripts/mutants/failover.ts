@@ -9,7 +9,6 @@ const caughtBy =
     replacement,
     caughtBy: `packages/nsqd/test/cluster/${test}.full.test.ts`,
   })
-const takeover = caughtBy('faults/takeover')
 const natsFaults = caughtBy('faults/nats-faults')
 const failover = caughtBy('faults/failover')
 const vacancies = caughtBy('shards/vacancies')
@@ -17,12 +16,6 @@ const standby = caughtBy('shards/standby')
 
 /** Those that make a recovery slower than the manual says, then one for each rule of docs/dev/failover.md#the-rules-of-a-failover. */
 export const FAILOVER_MUTANTS: readonly Mutant[] = [
-  takeover(
-    'adopts a stream one poll late',
-    'replication/adoption/adoptions.js',
-    'const needed = Math.ceil(',
-    'const needed = 1 + Math.ceil(',
-  ),
   natsFaults(
     'retries a record only every three seconds',
     'detection/times.js',
@@ -34,12 +27,6 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     'replication/stream/writer.js',
     'waitedMs < this.quorumTimeoutMs',
     'waitedMs < this.quorumTimeoutMs + 2_000',
-  ),
-  natsFaults(
-    'replaces a deleted stream one poll late',
-    'replication/primary/repairs.js',
-    'const DAMAGED_POLLS = 2;',
-    'const DAMAGED_POLLS = 3;',
   ),
   failover(
     'waits for a killed leader as long as for a frozen one',

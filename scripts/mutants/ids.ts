@@ -39,7 +39,7 @@ export const ID_MUTANTS: readonly Mutant[] = [
   {
     name: 'track_ids: replaces a running message',
     file: PUBLISHES,
-    text: 'owner.isRunning(earlier)',
+    text: 'earlier > 0 && pending.isRunning(earlier)',
     replacement: 'false',
     caughtBy: MODEL,
   },

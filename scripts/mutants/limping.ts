@@ -26,7 +26,6 @@ const REPLICATION = 'cluster/dist/src/replication'
 const TIMES = 'cluster/dist/src/detection/times.js'
 const BEACONS = `${REPLICATION}/nats/servers/beacons.js`
 const CHOICE = `${REPLICATION}/nats/servers/server-choice.js`
-const ADOPTIONS = `${REPLICATION}/adoption/adoptions.js`
 const PARTITIONS = 'cluster/dist/src/partitions'
 const REACH = `${PARTITIONS}/reach.js`
 const PACE = `${PARTITIONS}/peers/pace.js`
@@ -88,18 +87,6 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
     VACANCIES,
     'watched.withdrawal.abort();',
     '',
-  ),
-  unreadable(
-    'adopts only the streams that a listing shows',
-    ADOPTIONS,
-    'this.#unlisted.tick();',
-    '',
-  ),
-  unreadable(
-    'adopts from the replicas while NATS takes no writes at all',
-    ADOPTIONS,
-    'this.#context.clock.now() - confirmedMs < MAX_ADOPTION_GAP_MS',
-    'true',
   ),
   unreadable(
     'never writes a catalog that cannot be read',

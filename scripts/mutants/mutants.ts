@@ -19,6 +19,7 @@ import { LEASE_MUTANTS } from './leases.ts'
 import { LIMIT_MUTANTS } from './limits.ts'
 import { LIMPING_MUTANTS } from './limping.ts'
 import type { Mutant } from './mutant.ts'
+import { NODE_STREAM_MUTANTS } from './node-streams.ts'
 import { NUMBERED_BATCH_MUTANTS } from './numbered-batches.ts'
 import { OPERATION_MUTANTS } from './operations.ts'
 import { PADDING_MUTANTS } from './padding.ts'
@@ -54,6 +55,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SETUP_MUTANTS,
   ...CONFIRMATION_MUTANTS,
   ...CONVERSION_MUTANTS,
+  ...NODE_STREAM_MUTANTS,
   ...HTTP_MUTANTS,
   ...REPLAY_MUTANTS,
   ...FEEDS_MUTANTS,
@@ -240,22 +242,22 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'resumes its stream although its data is an old backup',
-    file: 'cluster/dist/src/replication/primary/divergence.js',
+    file: 'cluster/dist/src/migrations/node-streams/divergence.js',
     text: 'hasData && term > this.#term',
     replacement: 'false',
     caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: "lets a copied data path take over a live node's stream",
-    file: 'cluster/dist/src/replication/primary/liveness.js',
+    file: 'cluster/dist/src/replication/term/liveness.js',
     text: 'now.ownerRecord.key === owner.key',
     replacement: 'false',
     caughtBy: OPERATOR_ACTIONS,
   },
   {
-    name: 'resumes a stream that has lost records',
-    file: 'cluster/dist/src/replication/primary/new-stream.js',
-    text: 'hasLostSince(ownerRecord, streamName, last)',
+    name: 'discards messages that its stream has lost',
+    file: 'cluster/dist/src/migrations/node-streams/leaving.js',
+    text: 'hasLostSince(state, streamName, last)',
     replacement: 'false',
     caughtBy: OPERATOR_ACTIONS,
   },

@@ -67,7 +67,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   mutant(
     'lets a version veto what it has not stated',
     'nsqd/dist/src/declare/versions',
-    'declared[PREFIX + name]',
+    'declared[keyOf(declared, name)]',
     'declared[HIGHEST]',
     CONTROLS,
   ),

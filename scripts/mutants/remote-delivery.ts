@@ -42,14 +42,8 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   earlierSimulation(
     'does not announce the earlier messages of its own log',
     `${REMOTE}/earlier-logs.js`,
-    '[OWN, ...',
-    '[...',
-  ),
-  earlierSimulation(
-    'does not announce earlier messages that it has adopted',
-    `${REMOTE}/earlier-logs.js`,
-    'mount instanceof AdoptedTopics',
-    'false',
+    'isHere ? [OWN] : undefined',
+    'undefined',
   ),
   earlier(
     'offers earlier messages only once a second',

@@ -44,7 +44,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'results: an add just after the end of a stopped run is a duplicate',
     file: `${BROKER}/dedupe/tracked-publishes.js`,
-    text: '!owner.hasStopped(earlier)',
+    text: '!pending.hasStopped(earlier)',
     replacement: 'true',
     caughtBy: AFTER_STOP,
   },

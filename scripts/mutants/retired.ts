@@ -117,7 +117,7 @@ export const RETIRED_MUTANTS: readonly Mutant[] = [
     'false',
   ),
   grown(
-    "puts a node's own log before an adopted one",
+    "puts a node's own log before a restored one",
     `${CLUSTER}/conversion/conversion.js`,
     'Number(one.source === OWN)',
     'Number(one.source !== OWN)',

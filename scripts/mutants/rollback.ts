@@ -13,7 +13,6 @@ const caughtBy =
     caughtBy: `packages/nsqd/test/cluster/${test}.full.test.ts`,
   })
 const simulated = caughtBy('simulation/rollback/rollback')
-const staged = caughtBy('shards/stranded')
 
 /** One for each rule of docs/dev/replication.md#when-nats-loses-records. */
 export const ROLLBACK_MUTANTS: readonly Mutant[] = [
@@ -59,17 +58,5 @@ export const ROLLBACK_MUTANTS: readonly Mutant[] = [
     `${SHARDS}/stranded/comparison.js`,
     '!isSameMessage(own, frame)',
     'false',
-  ),
-  staged(
-    'trusts the position in .home',
-    `${REPLICATION}/primary/new-stream.js`,
-    'position?.stream === streamName',
-    'false',
-  ),
-  staged(
-    "deletes an adopter's copy",
-    `${REPLICATION}/adoption/adoptions.js`,
-    'if (isAhead)',
-    'if (false)',
   ),
 ]

@@ -20,7 +20,7 @@ export const SETTING_MUTANTS: readonly Mutant[] = [
   {
     name: 'settings: accepts publishes that it cannot replicate',
     file: 'broker/dist/src/part/level.js',
-    text: 'isReplicated || !needsReplica',
+    text: 'isOfCluster || !needsReplica',
     replacement: 'true',
     caughtBy: LEVELS,
   },

@@ -125,12 +125,6 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     'superseded ?? this.#inferRemoved({ holder }, isReplay)',
     'holder',
   ),
-  powerCuts(
-    'an adoption ends before the successors of its messages are synced',
-    'mounts/adopted-topics',
-    '!topic.moves.isEmpty',
-    'false',
-  ),
   failedCalls(
     'skips a segment that it cannot read',
     'log/reading/read-failures',

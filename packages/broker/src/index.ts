@@ -30,13 +30,11 @@ export {
   previewSeek,
 } from './history/positions.ts'
 export type { BacklogUse } from './history/first-backlog.ts'
-export { exceptIds, ID_RANGES, replayedIds } from './history/replayed-ids.ts'
 export type { Position, ResolvedPosition, SeekPreview } from './history/positions.ts'
 export { cancelMessage } from './topic/cancelling.ts'
 export { NotDurable } from './part/durability.ts'
 export { promoteMessage } from './topic/promoting.ts'
 export { hasApplied, repeatOf } from './topic/repeats.ts'
-export { confirmChannels } from './topic/part/confirming.ts'
 export type { CancelCall, Cancelled } from './topic/part/cancellation.ts'
 export {
   deadTopicName,

@@ -53,7 +53,7 @@ export async function replicationFor(
     askNode: askOverHttp(),
     diagnoser: new Diagnoser(dataPath),
     freeBytes: () => {
-      const bytes = roomForAdoptions(disk)
+      const bytes = roomForRestores(disk)
       return bytes === undefined ? undefined : bytes - files.natsReserveBytes / 2
     },
     connect: (signal, onFailure) =>
@@ -71,7 +71,7 @@ export async function replicationFor(
 }
 
 /** The free space, less a reserve for the node's own topics. Undefined if the system does not report it. */
-export function roomForAdoptions({
+export function roomForRestores({
   free,
   size,
 }: Pick<DiskSpace, 'free' | 'size'>): number | undefined {

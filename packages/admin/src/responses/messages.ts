@@ -26,7 +26,6 @@ import { RECORD, RECORDS } from './records.ts'
 import { onNode, scoped } from './scope.ts'
 
 export const MESSAGE_ID = /^[0-9a-f]{16}$/
-const ID_RANGE = /^[0-9a-f]{16}-[0-9a-f]{16}$/
 const ISO_TIME = /^[\dT:.Z-]{1,30}$/
 
 const bodyBytes = integer('The size of the whole body in bytes, before truncation.')
@@ -316,10 +315,6 @@ export const POSITION = object(
     ),
   },
   {
-    replayed: list(
-      textLike(ID_RANGE),
-      'Ranges of message ids that this node replays, and that a node which adopted its backlog may also have. Pass them to that node as `except`.',
-    ),
     ordered_since: textLike(
       ISO_TIME,
       'Present if an ordered channel would start before the partition count was last set: that time.',

@@ -18,7 +18,7 @@ interface Running {
 }
 
 /**
- * Compacts the logs of a broker and of its adopted topics. Each round visits the topics that have
+ * Compacts the logs of a broker and of its mounted data paths. Each round visits the topics that have
  * changed, one at a time.
  */
 export class Compactor {

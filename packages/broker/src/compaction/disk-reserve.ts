@@ -112,7 +112,7 @@ export class DiskReserve {
     this.#bytesUntilMeasured -= bytes
   }
 
-  /** Measures again, since partitions, adopted logs and other programs bypass {@link admit}. */
+  /** Measures again, since partitions, restored logs and other programs bypass {@link admit}. */
   check(): void {
     if (this.failure === undefined && !this.#hasRoom(0, FOR_PUBLISH, true)) this.#fail()
   }

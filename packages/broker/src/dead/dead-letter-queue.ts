@@ -72,7 +72,6 @@ type Take = (letter: Claimed, frame: FoundFrame) => boolean | 'passed'
 
 /** Lists, drops and returns the waiting dead letters of a channel. Dead letters in flight to a consumer are skipped. */
 export class DeadLetterQueue {
-  /** Adopted parts first, since their dead letters are older. */
   readonly #parts: readonly TopicPart[]
   readonly #run: RunSteps
   readonly #one: OneDeadLetter
@@ -86,7 +85,7 @@ export class DeadLetterQueue {
   constructor(dead: Topic, run: RunSteps, records?: () => Topic | undefined) {
     this.#dead = dead
     this.#records = records
-    this.#parts = dead.partsOldestFirst
+    this.#parts = dead.listedParts
     this.#run = run
     this.#one = new OneDeadLetter(dead, run)
   }

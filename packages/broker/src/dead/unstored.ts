@@ -83,7 +83,7 @@ function* returnInPlace(
 ): Steps<Omit<Taken, 'left'>> {
   let count = 0
   let isFull = false
-  for (const part of topic.partsOldestFirst) {
+  for (const part of topic.listedParts) {
     const channel = part.channels.get(name)
     if (channel === undefined) continue
     const chosen = yield* chooseUnexpired(channel, limit - count)

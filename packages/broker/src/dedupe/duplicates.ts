@@ -179,16 +179,15 @@ export class Duplicates {
    * content or another due time, and its publisher has not asked to skip.
    *
    * @param log has the holder. It is read only if the window lacks the holder's content, or for a due time.
-   * @param isAdopted whether that is another log than the window's.
    * @throws {PublishFailure} if the log cannot be read.
    */
-  conflictsWith(holder: number, log: TopicLog, isAdopted = false): boolean {
+  conflictsWith(holder: number, log: TopicLog): boolean {
     if (!this.#comparesContent()) return false
     const source = this.#source
     const headers = this.#headers
     const body = this.#body
     if (isSet(SKIP, source, headers, body) || isSet(REUSE, source, headers, body)) return false
-    let held = holder === this.#latest && !isAdopted ? this.#latestContent : UNKNOWN_CONTENT
+    let held = holder === this.#latest ? this.#latestContent : UNKNOWN_CONTENT
     if (held === UNKNOWN_CONTENT) held = storedContentOf(log, holder)
     const own = contentOf(source, headers, body, this.#end)
     if (held !== own && held !== UNKNOWN_CONTENT && own !== UNKNOWN_CONTENT) return true

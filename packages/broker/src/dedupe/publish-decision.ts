@@ -20,8 +20,6 @@ export class PublishFacts {
   recent = 0
   /** The pending message with the id. The fields below describe it, and are false if there is none. */
   earlier = 0
-  /** It is in an adopted log, and not in the log that takes the publish. */
-  isAdopted = false
   /** It may not be durable, so a publish must not be discarded as its duplicate. */
   isDoubtful = false
   /** A channel has it in flight. */
@@ -46,7 +44,6 @@ export type Rejection =
   | 'repeated'
   | 'duplicate of recent'
   | 'duplicate of pending'
-  | 'duplicate of adopted'
   /** A probe has found no pending message, and changes nothing. */
   | 'not here'
   /** A probe has found no pending message, and the id passes to the other partition. */
@@ -74,7 +71,6 @@ export function decide(facts: Readonly<PublishFacts>): Rejection | Acceptance {
   if (facts.applied > 0) return 'repeated'
   if (action === 'add') {
     if (earlier === 0 && facts.recent > 0 && !facts.reusesId) return 'duplicate of recent'
-    if (facts.isAdopted) return 'duplicate of adopted'
     if (earlier > 0 && !facts.isDoubtful && !facts.holdsKey) return 'duplicate of pending'
   }
   // An update stores nothing if its message has ended, so the id must stay where it is.
@@ -83,11 +79,9 @@ export function decide(facts: Readonly<PublishFacts>): Rejection | Acceptance {
   if (facts.wantsResult && facts.expectation === 'unmet') return 'changed'
   if (earlier === 0) return 'store'
   if (!isRunning || facts.holdsKey) return 'supersede'
-  // A replacement can wait only for a run in the same log, because a channel postpones messages
-  // per log.
   const needsWait = facts.expectation === 'none' && !facts.ordersReplacement
   const mayWait = needsWait || facts.acceptsWait || facts.isStopping
-  if (action === 'replace' && mayWait && !facts.isAdopted) return 'supersede after run'
+  if (action === 'replace' && mayWait) return 'supersede after run'
   if (facts.wantsResult) return 'running'
   if (action === 'add' || facts.isAwaited) return 'supersede'
   return facts.hasAwaitedRuns || facts.isAlsoWaiting ? 'spare run' : 'too late'

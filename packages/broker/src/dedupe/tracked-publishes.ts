@@ -47,7 +47,6 @@ export const NOT_HERE = -1
 /** What this class needs from `Intake`. */
 interface Appender {
   refusedCount: number
-  readonly adopted: readonly { readonly tracked: TrackedPublishes | undefined }[]
   store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number
   storeCancellation(source: Buffer, start: number, end: number, flags: number): number
   appendCancellation(source: Buffer, start: number, end: number): number
@@ -61,7 +60,6 @@ interface Successor {
   readonly sequence: number
   readonly earlier: number
   readonly how: Removal
-  readonly owner: PendingIds
   readonly hash: Uint32Array
   /** The running messages that must end before this message is delivered. */
   readonly runs: readonly number[]
@@ -87,12 +85,6 @@ export class TrackedPublishes {
   /** Replacements and cancellations that are not committed yet. */
   #uncommitted: Successor[] = []
   /**
-   * The replacements and cancellations whose earlier message is in an adopted log. An adopted log
-   * has its own replica stream, so the earlier message is removed only once its successor is
-   * acknowledged. A failover could otherwise lose both.
-   */
-  #unreplicated: Successor[] = []
-  /**
    * The uncommitted cancellations with `##unsent`, whose job never reached nsqd. Each gets a
    * finished record at the commit.
    */
@@ -106,8 +98,6 @@ export class TrackedPublishes {
   // The following fields describe the current publish, and are reused so that it allocates nothing.
   readonly #facts = new PublishFacts()
   #hasToken = false
-  /** The ids of the log that has the earlier message. */
-  #owner: PendingIds
   /** The pending messages that have the id under other keys. */
   #others: number[] | undefined
   /** The running messages that must end before the new message is delivered. */
@@ -115,7 +105,6 @@ export class TrackedPublishes {
 
   constructor(pending: PendingIds, duplicates: Duplicates, intake: Appender) {
     this.pending = pending
-    this.#owner = pending
     this.#duplicates = duplicates
     this.#intake = intake
   }
@@ -151,19 +140,16 @@ export class TrackedPublishes {
     }
     if (facts.action === 'add' && this.#isTaken(decision)) {
       const holder = facts.applied || facts.earlier || facts.recent
-      return this.#repeated(decision === 'duplicate of adopted' ? 0 : holder, true)
+      return this.#repeated(holder, true)
     }
     switch (decision) {
       case 'repeated':
         if (facts.action === 'add') this.firstAttempt = facts.applied
-        else if (facts.action === 'replace') this.#completeReplacement(id, facts.applied)
         return this.#repeated(facts.applied)
       case 'duplicate of recent':
         return this.#repeated(facts.recent)
       case 'duplicate of pending':
         return this.#repeated(facts.earlier)
-      case 'duplicate of adopted':
-        return this.#repeated(0)
       case 'not here':
         return NOT_HERE
       case 'passes id on':
@@ -191,11 +177,6 @@ export class TrackedPublishes {
     if (decision !== 'store' && decision !== 'too late')
       this.#removeEarlier(sequence, how, decision === 'spare run')
     if (this.#others !== undefined) this.#removeOthers(this.#others, how)
-    if (facts.action !== 'add' && this.#intake.adopted.length > 0) {
-      const copies = this.#withdrawAdopted(id, sequence, how)
-      if (copies.length > 0) pending.part.log.forceWrite()
-      this.#uncommitted.push(...copies)
-    }
     if (facts.action !== 'cancel') this.#giveId(sequence, isLate(decision))
     return sequence
   }
@@ -221,19 +202,17 @@ export class TrackedPublishes {
     if (facts.applied > 0) return
 
     const earlier = this.#findEarlier(id)
-    const owner = this.#owner
     facts.earlier = earlier
-    facts.isAdopted = earlier > 0 && owner !== pending
-    facts.isDoubtful = earlier > 0 && owner.doubtful.skip(earlier) !== earlier
-    facts.isRunning = earlier > 0 && owner.isRunning(earlier)
-    const mayFollow = facts.isRunning && facts.action !== 'cancel' && owner === pending
+    facts.isDoubtful = earlier > 0 && pending.doubtful.skip(earlier) !== earlier
+    facts.isRunning = earlier > 0 && pending.isRunning(earlier)
+    const mayFollow = facts.isRunning && facts.action !== 'cancel'
     facts.isStopping = mayFollow && pending.isStopping(earlier)
     facts.holdsKey =
       facts.isStopping && isBehindInKey(pending.part, earlier, source, [headers, body, end])
-    facts.isAlsoWaiting = facts.isRunning && owner.isWaiting(earlier)
+    facts.isAlsoWaiting = facts.isRunning && pending.isWaiting(earlier)
     // If the earlier message is itself a waiting replacement, the new message inherits the runs
     // that it waits for.
-    const mayWait = facts.action === 'replace' && earlier > 0 && owner === pending
+    const mayWait = facts.action === 'replace' && earlier > 0
     this.#runs = mayWait ? pending.replacedRuns.find(pending.table.hash) : NO_RUNS
     facts.hasAwaitedRuns = this.#runs.length > 0
     facts.isAwaited = facts.hasAwaitedRuns && this.#runs.includes(earlier)
@@ -250,7 +229,7 @@ export class TrackedPublishes {
     facts.expectation = 'none'
     const mayExpect = (facts.isProbe || facts.wantsResult) && headers < body
     if (mayExpect && EXPECTS.find(source, headers, body)) {
-      const expected = readSequence(source, EXPECTS.start, owner.part.idPrefixes, earlier)
+      const expected = readSequence(source, EXPECTS.start, pending.part.idPrefixes, earlier)
       facts.expectation = earlier > 0 && expected === earlier ? 'met' : 'unmet'
     }
   }
@@ -258,13 +237,12 @@ export class TrackedPublishes {
   /** Whether an add would be discarded as a duplicate of other work. */
   #isTaken(decision: Rejection | Acceptance): boolean {
     const duplicates = this.#duplicates
-    const { applied, recent, earlier, isAdopted } = this.#facts
+    const { applied, recent, earlier } = this.#facts
     const { log } = this.pending.part
     // A token that comes with other content was copied from a received message, and marks no resend.
     if (decision === 'repeated') return applied === recent && duplicates.conflictsWith(recent, log)
     if (decision === 'duplicate of recent') return duplicates.conflictsWith(recent, log)
-    const isHeld = decision === 'duplicate of pending' || decision === 'duplicate of adopted'
-    return isHeld && duplicates.conflictsWith(earlier, this.#owner.part.log, isAdopted)
+    return decision === 'duplicate of pending' && duplicates.conflictsWith(earlier, log)
   }
 
   /** Whether the only pending message with the id is stopping. A replacement would remove those of other keys too. */
@@ -274,12 +252,11 @@ export class TrackedPublishes {
     return pending.pairs === undefined || pending.findAll(bytes, start, end).length === 1
   }
 
-  /** Returns the pending message with an id, or 0, and sets {@link #owner} and {@link #others}. */
+  /** Returns the pending message with an id, or 0, and sets {@link #others}. */
   #findEarlier(id: JsonValue): number {
     const { pending } = this
     const { pairs } = pending
     const { action } = this.#facts
-    let owner = pending
     let earlier = pending.find(id.bytes, id.start, id.end)
     this.#others = undefined
     // Where ids count within a key, a plain publish is compared only with the message of its own
@@ -292,15 +269,8 @@ export class TrackedPublishes {
         earlier = this.#others.shift()!
       }
     }
-    const { adopted } = this.#intake
-    for (let i = 0; earlier === 0 && i < adopted.length; i++) {
-      owner = adopted[i]!.tracked?.pending ?? pending
-      if (owner.error !== undefined) throw diskFailure(owner.error)
-      earlier = owner.find(id.bytes, id.start, id.end)
-    }
-    this.#owner = owner
     if (earlier === 0 || action === 'cancel') return earlier
-    if (!owner.hasStopped(earlier)) return owner.isDying(earlier) ? 0 : earlier
+    if (!pending.hasStopped(earlier)) return pending.isDying(earlier) ? 0 : earlier
     // Its cancellation will free the id.
     this.#facts.recent = 0
     return 0
@@ -331,12 +301,12 @@ export class TrackedPublishes {
     flags: number,
   ): number {
     const intake = this.#intake
-    const { action, earlier, isAdopted } = this.#facts
+    const { action, earlier } = this.#facts
     if (decision === 'store' && action !== 'cancel') this.checkRoom()
     if (action === 'add') return intake.store(source, start, end, delayMs, flags)
     // A directive must not name a run that it comes too late for, or a restart would remove that
     // message everywhere.
-    const isNamed = earlier > 0 && !isLate(decision) && !isAdopted
+    const isNamed = earlier > 0 && !isLate(decision)
     const superseded = isNamed ? intake.idOf(earlier) : NO_MESSAGE
     const ids = [superseded, ...this.#runs.map((run) => intake.idOf(run))]
     const message = withSupersededId(source, start, end, ids.join())
@@ -385,18 +355,17 @@ export class TrackedPublishes {
    */
   #removeEarlier(sequence: number, how: Removal, sparesRun: boolean): void {
     const { pending } = this
-    const { earlier, isRunning, isAdopted } = this.#facts
-    const owner = this.#owner
+    const { earlier, isRunning } = this.#facts
     const runs = this.#runs
     pending.part.log.forceWrite()
-    const hash = owner.table.hash.slice()
-    const spared = sparesRun ? owner.channelsRunning(earlier) : NO_CHANNELS
-    const record = sparesRun && !isAdopted ? this.#appendRecord(earlier, how, spared) : sequence
-    this.#uncommitted.push({ sequence, earlier, how, owner, hash, runs, spared, record })
+    const hash = pending.table.hash.slice()
+    const spared = sparesRun ? pending.channelsRunning(earlier) : NO_CHANNELS
+    const record = sparesRun ? this.#appendRecord(earlier, how, spared) : sequence
+    this.#uncommitted.push({ sequence, earlier, how, hash, runs, spared, record })
     if (runs.length > 0) pending.replacedRuns.set(pending.table.hash, runs)
     if (!sparesRun)
-      owner.withdraw(earlier, pending.pairs === undefined ? earlier : owner.table.findAgain())
-    if (!isRunning) owner.pairs?.withdrawn.add(earlier)
+      pending.withdraw(earlier, pending.pairs === undefined ? earlier : pending.table.findAgain())
+    if (!isRunning) pending.pairs?.withdrawn.add(earlier)
   }
 
   /**
@@ -407,11 +376,11 @@ export class TrackedPublishes {
   #giveId(sequence: number, isShared: boolean): void {
     const { pending } = this
     const { pairs } = pending
-    const { earlier, isAdopted } = this.#facts
+    const { earlier } = this.#facts
     if (pairs !== undefined) {
       if (pairs.isRepeated) pending.offer(sequence, false, pending.table.findAgain())
       pairs.add(sequence)
-    } else if (isShared && !isAdopted) pending.offer(sequence, false, earlier)
+    } else if (isShared) pending.offer(sequence, false, earlier)
     else pending.table.set(sequence)
   }
 
@@ -432,7 +401,6 @@ export class TrackedPublishes {
         sequence: record,
         earlier,
         how,
-        owner: pending,
         hash,
         runs: NO_RUNS,
         spared,
@@ -442,38 +410,6 @@ export class TrackedPublishes {
       pending.withdraw(earlier, pending.table.findAgain())
       pending.pairs!.withdrawn.add(earlier)
     }
-  }
-
-  /**
-   * Takes an id from each waiting message that still has it in an adopted log. A node that fails
-   * between a replacement and the removal in an adopted log leaves the id in both logs, and the
-   * repeated call must end with one message.
-   */
-  #withdrawAdopted(id: JsonValue, sequence: number, how: Removal): Successor[] {
-    const successors: Successor[] = []
-    const alone = { sequence, record: sequence, how, runs: NO_RUNS, spared: NO_CHANNELS }
-    for (const { tracked } of this.#intake.adopted) {
-      const owner = tracked?.pending
-      if (owner === undefined || owner.error !== undefined) continue
-      const copy = owner.find(id.bytes, id.start, id.end)
-      if (copy === 0 || owner.isRunning(copy)) continue
-      successors.push({ ...alone, earlier: copy, owner, hash: owner.table.hash.slice() })
-      owner.withdraw(copy)
-    }
-    return successors
-  }
-
-  /** Makes the removals that a restart has lost, when a stored replacement is repeated. */
-  #completeReplacement(id: JsonValue, sequence: number): void {
-    if (this.#intake.adopted.length === 0) return
-    if (sequence >= this.pending.part.log.committedSequence) return
-    for (const one of this.#withdrawAdopted(id, sequence, 'replaced')) this.#awaitAck(one)
-    this.acked()
-  }
-
-  #awaitAck(successor: Successor): void {
-    successor.owner.part.gate.beginReplacement()
-    this.#unreplicated.push(successor)
   }
 
   /** Appends the record of a removal that no directive names, and returns its sequence number. */
@@ -538,18 +474,16 @@ export class TrackedPublishes {
     // One write contains all messages of a turn. If the first is missing, that write has failed, so
     // the earlier messages get their ids back.
     if (!pending.part.log.exists(first)) {
-      for (const { earlier, owner, hash } of all.toReversed()) {
-        owner.table.set(earlier, hash)
-        if (owner === pending) this.#duplicates.retain(earlier)
+      for (const { earlier, hash } of all.toReversed()) {
+        pending.table.set(earlier, hash)
+        this.#duplicates.retain(earlier)
       }
       return
     }
-    for (const one of all) if (one.owner !== pending) this.#awaitAck(one)
     const { log } = pending.part
-    const own = all.filter(({ owner }) => owner === pending)
     const range: Range = [first, all.at(-1)!.record + 1]
     for (const how of REMOVALS) {
-      const everywhere = own.filter((one) => one.how === how && one.spared.length === 0)
+      const everywhere = all.filter((one) => one.how === how && one.spared.length === 0)
       pending.drop(
         everywhere.map(({ earlier }) => earlier),
         log,
@@ -557,10 +491,9 @@ export class TrackedPublishes {
         how,
       )
     }
-    for (const { earlier, how, spared } of own)
+    for (const { earlier, how, spared } of all)
       if (spared.length > 0) pending.drop([earlier], log, range, how, spared)
     for (const { runs, sequence } of all) if (runs.length > 0) pending.deliverAfter(runs, sequence)
-    this.acked()
   }
 
   #recordUnsent(): void {
@@ -569,27 +502,6 @@ export class TrackedPublishes {
     this.#unsent = []
     for (const { recorder } of channels.values()) {
       for (const sequence of stored) recorder?.add(sequence, 'cancelled')
-    }
-  }
-
-  /**
-   * Removes the superseded messages of adopted logs whose successors are acknowledged. Call this
-   * whenever more messages are acknowledged.
-   *
-   * @param end Infinity if no more calls follow.
-   */
-  acked(end = this.pending.part.log.ackedSequence): void {
-    while (this.#unreplicated.length > 0 && this.#unreplicated[0]!.sequence < end) {
-      const one = this.#unreplicated.shift()!
-      if (one.owner.part.isExiting) continue
-      one.owner.drop(
-        [one.earlier],
-        this.pending.part.log,
-        [one.sequence, one.sequence + 1],
-        one.how,
-        one.spared,
-      )
-      one.owner.part.gate.endReplacement()
     }
   }
 }

@@ -77,7 +77,7 @@ export function coverageOf(
 
 /** Lists up to `limit` records from each log, newest first. @throws if a read fails. */
 export function* listRecords(records: Topic, query: RecordQuery): Steps<LogPage[]> {
-  const parts = records.partsOldestFirst
+  const parts = records.listedParts
   const pages: LogPage[] = []
   for (const part of parts) pages.push(yield* listLog(part, query, parts.length))
   return pages

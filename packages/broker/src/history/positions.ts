@@ -63,17 +63,14 @@ export class ResolvedPosition {
   /** For a position that was given as a message id: the part that has the message. */
   readonly namedIn: PartState | undefined
   readonly #sequences: ReadonlyMap<PartState, number>
-  readonly #resumed: ReadonlyMap<PartState, number>
 
   constructor(
     sequences: ReadonlyMap<PartState, number>,
     sourceChannel?: ChannelName,
     keepsUnreadOf?: ChannelName,
-    resumed: ReadonlyMap<PartState, number> = new Map(),
     namedIn?: PartState,
   ) {
     this.namedIn = namedIn
-    this.#resumed = resumed
     this.#sequences = sequences
     this.sourceChannel = sourceChannel
     this.keepsUnreadOf = keepsUnreadOf
@@ -84,32 +81,10 @@ export class ResolvedPosition {
    * it for a copy of another channel.
    */
   keepingUnread(channel: ChannelName): ResolvedPosition {
-    return new ResolvedPosition(this.#sequences, undefined, channel, this.#resumed, this.namedIn)
+    return new ResolvedPosition(this.#sequences, undefined, channel, this.namedIn)
   }
 
-  /**
-   * Returns this position with a later start in the given parts, because another log replays the
-   * messages in between.
-   */
-  resumingAt(resumed: ReadonlyMap<PartState, number>): ResolvedPosition {
-    return new ResolvedPosition(
-      this.#sequences,
-      this.sourceChannel,
-      this.keepsUnreadOf,
-      resumed,
-      this.namedIn,
-    )
-  }
-
-  /** Undefined if the part begins at the position itself, as it must while it keeps older unfinished messages. */
-  resumedIn(topic: PartState): number | undefined {
-    const resumed = this.#resumed.get(topic)
-    const channel = this.keepsUnreadOf && topic.channels.get(this.keepsUnreadOf)
-    if (resumed === undefined || channel === undefined) return resumed
-    return countUnreadBelow(channel, this.sequenceIn(topic)) > 0 ? undefined : resumed
-  }
-
-  /** The first message to deliver. Infinity for a part that was adopted after the position was resolved. */
+  /** The first message to deliver. Infinity for a part that has joined after the position was resolved. */
   sequenceIn(topic: PartState): number {
     return this.#sequences.get(topic) ?? Infinity
   }
@@ -139,8 +114,7 @@ export function* resolvePosition(
   }
   const sequence = sequenceOf(owner, position.id)!
   const found = new Map([[owner, sequence]])
-  const resolved = (): ResolvedPosition =>
-    new ResolvedPosition(found, undefined, undefined, undefined, owner)
+  const resolved = (): ResolvedPosition => new ResolvedPosition(found, undefined, undefined, owner)
   if (parts.length === 1) return resolved()
   // With the time of a later message, the other parts would skip theirs in between.
   const ms = firstFrom(owner, sequence)?.publishedMs ?? Infinity
@@ -211,9 +185,7 @@ export function moveTo(start: ResolvedPosition, topic: PartState, channel: Chann
     log.addGapsToHoles()
     const from = Math.max(start.sequenceIn(topic), log.firstSequence)
     const sequence = Math.min(from, releasedSequence)
-    const resumed = start.resumedIn(topic)
-    if (resumed !== undefined) channel.admin.seek(Math.min(resumed, releasedSequence))
-    else if (start.keepsUnreadOf === channel.name) channel.admin.copy(channel, sequence)
+    if (start.keepsUnreadOf === channel.name) channel.admin.copy(channel, sequence)
     else channel.admin.seek(sequence)
   } else {
     channel.admin.copy(source)
@@ -252,7 +224,7 @@ export function previewSeek(
     const from = Math.max(source?.usage.floor ?? start.sequenceIn(one), log.firstSequence)
     const channel = name && one.channels.get(name)
     if (source === undefined) {
-      messages += countReplayed(one, start.resumedIn(one) ?? from, one.reachableSequence)
+      messages += countReplayed(one, from, one.reachableSequence)
       if (channel !== undefined && start.keepsUnreadOf !== undefined)
         messages -= one.removals.countPendingIn(channel, from)
     } else {

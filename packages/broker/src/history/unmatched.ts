@@ -82,7 +82,7 @@ export function* countUnmatched(
     const { log, removals, reachableSequence: end } = part
     log.addGapsToHoles()
     const source = start.sourceChannel && part.channels.get(start.sourceChannel)
-    const from = start.resumedIn(part) ?? start.sequenceIn(part)
+    const from = start.sequenceIn(part)
     const sequences = source === undefined ? existingIn(log, from, end) : pendingIn(source, end)
     const isReplayed = (at: number): boolean =>
       !removals.isOmitted(at) && source?.admin.isPending(at) !== false

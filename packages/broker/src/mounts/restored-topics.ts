@@ -22,7 +22,7 @@ export interface RestoredTopicsOptions {
   readonly nodeId: number
   /** Undefined if they are not replicated. */
   readonly replicator?: Replicator | undefined
-  /** Whether the failed node applied the cluster's catalog. Early releases do not. */
+  /** Whether their node applied the cluster's catalog. Early releases do not. */
   readonly hasFollowedCatalog?: boolean
 }
 
@@ -31,7 +31,7 @@ export interface RestoredTopicsOptions {
  * open only so that they can be copied into shards.
  */
 export class RestoredTopics extends MountedDataPath {
-  readonly kind = 'adopted'
+  readonly kind = 'restored'
   readonly nodeId: number
   readonly replicator: Replicator | undefined
   readonly refusal = new PublishFailure('other', 'restored topics take no publishes')
@@ -73,10 +73,6 @@ export class RestoredTopics extends MountedDataPath {
         if (!this.isUnmounted) this.onDefect(error)
       },
     )
-  }
-
-  get topics(): readonly TopicPart[] {
-    return this.parts
   }
 
   /** No lease ends here, because no worker could have renewed it. */

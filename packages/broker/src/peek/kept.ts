@@ -37,7 +37,7 @@ export interface KeptEntry extends KeptPlace {
  */
 export function* findKept(source: Topic, kept: Topic, id: KeptId): Steps<KeptEntry | undefined> {
   let latest: KeptEntry | undefined
-  for (const part of kept.partsOldestFirst) {
+  for (const part of kept.listedParts) {
     const sequence = yield* sequenceIn(part, id, source.settings.forTopic().dedupeBy)
     const entry = entryAt(part, sequence)
     if (entry !== undefined && (latest === undefined || compareAges(entry, latest) >= 0))
@@ -54,7 +54,7 @@ export function* findKept(source: Topic, kept: Topic, id: KeptId): Steps<KeptEnt
  */
 export function* findAllDead(source: Topic, dead: Topic, publishId: string): Steps<KeptPlace[]> {
   const places: KeptPlace[] = []
-  for (const part of dead.partsOldestFirst) {
+  for (const part of dead.listedParts) {
     const index = yield* part.kept!.index(source.settings.forTopic().dedupeBy)
     const sequences = idFormsOf(publishId).flatMap((form) => index?.findAll(form) ?? [])
     for (const sequence of sequences.toSorted((a, b) => a - b)) places.push({ part, sequence })

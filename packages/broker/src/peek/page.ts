@@ -68,7 +68,7 @@ export function* listPages(
   name: ChannelLog['name'],
   query: PageQuery,
 ): Steps<LogPage[]> {
-  const parts = topic.partsOldestFirst
+  const parts = topic.listedParts
   const pages: LogPage[] = []
   for (const part of parts) {
     const channel = part.channels.get(name)

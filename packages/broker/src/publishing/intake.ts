@@ -52,11 +52,6 @@ const MAX_REREAD = 1_000_000
 export class Intake extends Appender {
   /** Replaces and cancels messages by id. Undefined while `track_ids` is off. */
   tracked: TrackedPublishes | undefined
-  /**
-   * The intakes of the topic's adopted logs. An id that is pending in one of those logs counts as
-   * taken in this log too.
-   */
-  adopted: readonly Intake[] = []
   /** Finds the ids of replayed messages. Created at the first replay with `track_ids`. */
   replayReader: ReplayReader | undefined
   /**
@@ -229,7 +224,6 @@ export class Intake extends Appender {
   /** Forgets all ids, because their messages have moved to another log. {@link apply} must follow. */
   startOver(idPrefix: number): void {
     this.idPrefix = idPrefix
-    this.tracked?.acked(Infinity)
     this.tracked = this.#duplicates = undefined
   }
 
@@ -244,10 +238,8 @@ export class Intake extends Appender {
     if (this.#duplicates === undefined) this.#isUnrestored = false
     if (this.#duplicates !== undefined) this.#duplicates.freed = this.#topic.removals.freed
     const within = this.#host.kind === 'partition' ? values.dedupeWithin : undefined
-    if (!isKept || !values.trackIds || within !== this.tracked?.pending.pairs?.orderBy) {
-      this.tracked?.acked(Infinity)
+    if (!isKept || !values.trackIds || within !== this.tracked?.pending.pairs?.orderBy)
       this.tracked = undefined
-    }
     if (!values.trackIds || this.#duplicates === undefined) return
     if (this.tracked === undefined) {
       const seed = Math.floor(random() * 2 ** 32)
@@ -279,7 +271,7 @@ export class Intake extends Appender {
     if (this.#topic.traits.appliesTopicSettings)
       log.syncAgain(yield* restoreIds(this.#duplicates, log, { ...wanted, from }))
     else if (this.tracked !== undefined) {
-      // An adopted log keeps no ids, but a call that its owner has applied may be repeated here.
+      // A restored log keeps no ids, but its checkpoints may lack the calls that it has recorded.
       const calls = { ...wanted, from, prefix: undefined, onlyCalls: true }
       yield* restoreIds(this.#duplicates, log, calls)
     }

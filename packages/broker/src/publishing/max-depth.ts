@@ -136,7 +136,7 @@ function unwrittenBytes(log: TopicLog, from: number): number {
 export function refuseWhenFull(topic: LimitedPart): void {
   const { log, channels, releasedSequence, settings } = topic
   // Messages that the topic has not yet released to its channels count towards every channel's
-  // depth. Messages in adopted logs do not, and neither do the records of cancellations.
+  // depth. The records of cancellations do not.
   const held =
     log.countBetween(releasedSequence, log.committedSequence) -
     topic.removals.countOmitted(releasedSequence, log.committedSequence)

@@ -21,8 +21,8 @@ export interface ScheduledPart extends PartState {
 
 /**
  * Whether this node is sure to be the log's only writer now. It is not while the log opens or moves into
- * a shard, or without a partition's mandate. An adopted log takes no writes at all.
+ * a shard, or without a partition's mandate. A restored log takes no writes at all.
  */
 export function mayWrite({ kind, gate }: Pick<ScheduledPart, 'kind' | 'gate'>): boolean {
-  return kind !== 'adopted' && gate.servesLeases
+  return kind !== 'restored' && gate.servesLeases
 }

@@ -39,7 +39,7 @@ export class Upkeep {
   }
 
   request(afterMs = INTERVAL_MS): void {
-    if (this.#cancel !== undefined || this.#isStopped || this.#part.kind === 'adopted') return
+    if (this.#cancel !== undefined || this.#isStopped || this.#part.kind === 'restored') return
     this.#cancel = this.#clock.after(afterMs, () => {
       this.#cancel = undefined
       this.#sync()

@@ -1,6 +1,6 @@
 // settings.json => { version, topic: {…}, channels: { name: {…} }, revision?, unlisted?: true, pauses?, damaged?: true, crc? }
 //
-// `damaged` is written to replicas and adopted topics while the original file is damaged.
+// `damaged` is written to replicas and the other parts while the original file is damaged.
 
 import { isObject } from '@tsq/protocol'
 

@@ -4,7 +4,7 @@
 // its id alone, so the logs of one topic need different prefixes. Logs of different topics may share one.
 //
 //   log                          node id             epoch
-//   a node's own, or adopted     its --node-id       counts up from a random start below 8192
+//   a node's own                 its --node-id       counts up from a random start below 8192
 //   dead letters in a shard      that of its source  that of its source, without the top bit: below 8192
 //   restored or replaced         random              random, 10240 to 12287
 //   of schedules, in a shard     spare               random, 12288 to 14335

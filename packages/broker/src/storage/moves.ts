@@ -8,7 +8,7 @@
 // - A checkpoint waits between its snapshot and its write.
 // - `topic.json` leaves the message out of its holes.
 // - The log cleaner and compaction keep the message.
-// - An adopted log is not deleted, and neither a schedule nor a stranded copy records its progress.
+// - Neither a schedule nor a stranded copy records its progress.
 
 import { SequenceSet } from '../window/sequence-set.ts'
 import type { LogContext } from '../log/context.ts'

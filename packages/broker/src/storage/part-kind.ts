@@ -2,11 +2,11 @@
  * Where a topic part comes from:
  *
  * - `own`: the node's own log, in its data path.
- * - `adopted`: the log of a failed node, served until its messages are settled. It takes no
- *   publishes.
+ * - `restored`: a log from the stream of a node that is gone. It joins no topic, and is open only to
+ *   be moved into a shard.
  * - `partition`: a log in a shard that this node leads.
  */
-export type PartKind = 'own' | 'adopted' | 'partition'
+export type PartKind = 'own' | 'restored' | 'partition'
 
 /** How the kinds of topic part differ. */
 export interface PartTraits {
@@ -18,11 +18,6 @@ export interface PartTraits {
   readonly recordsQuotas: boolean
   /** Whether `max_depth` may drop the part's messages. */
   readonly dropsAtMaxDepth: boolean
-  /**
-   * Whether the part's messages are older than the node's own, so that an ordered channel delivers
-   * them first.
-   */
-  readonly precedesOwn: boolean
   /** Whether the part's message ids keep their first prefix on every node. */
   readonly keepsIdPrefix: boolean
   /**
@@ -50,19 +45,17 @@ export const PART_TRAITS: Readonly<Record<PartKind, PartTraits>> = {
     recordsRetention: true,
     recordsQuotas: true,
     dropsAtMaxDepth: true,
-    precedesOwn: false,
     keepsIdPrefix: false,
     restoresIdsInSlices: false,
     releasesAfterReplication: false,
     replicatesHistory: false,
     spillsToMemory: false,
   },
-  adopted: {
+  restored: {
     appliesTopicSettings: false,
     recordsRetention: false,
     recordsQuotas: false,
     dropsAtMaxDepth: false,
-    precedesOwn: true,
     keepsIdPrefix: false,
     restoresIdsInSlices: false,
     releasesAfterReplication: false,
@@ -74,7 +67,6 @@ export const PART_TRAITS: Readonly<Record<PartKind, PartTraits>> = {
     recordsRetention: false,
     recordsQuotas: true,
     dropsAtMaxDepth: true,
-    precedesOwn: false,
     keepsIdPrefix: true,
     restoresIdsInSlices: true,
     releasesAfterReplication: true,

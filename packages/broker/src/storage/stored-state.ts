@@ -78,7 +78,7 @@ export interface TopicState {
   readonly conversion?: ConversionMark | undefined
   /** How often all messages have moved into a shard. Each time, the log has taken another id prefix. */
   readonly timesMoved?: number | undefined
-  /** The schedules that are stored below this sequence number have gone to the node that adopted the log. */
+  /** The schedules that are stored below this sequence number have gone to the node that took over the log's stream. */
   readonly schedulesFrom?: number | undefined
   /** Optional: see `FirstBacklog`. */
   readonly firstBacklog?: StoredBacklog | undefined

@@ -359,7 +359,6 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   #acked(): void {
     if (!this.isExiting) this.fanout.acked()
-    this.intake.tracked?.acked()
     this.intake.wakeWaiters()
   }
 
@@ -692,7 +691,6 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.saver.isPersisted = this.log.failure === undefined
     this.saver.saveAll()
     this.moves.stop()
-    this.intake.tracked?.acked(Infinity)
     this.intake.wakeWaiters()
   }
 }

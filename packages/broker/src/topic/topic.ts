@@ -45,7 +45,7 @@ export interface ReplicationState {
 
 /**
  * A topic on one node: a set of logs, each a {@link TopicPart}. One part is the node's own. The
- * others are adopted from failed nodes, or are partitions that this node leads.
+ * others are the partitions that this node leads.
  *
  * Only this class applies an operation to all parts. The exception is closing: each part is closed
  * by the host that opened it.
@@ -200,11 +200,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
     return this.#parts
   }
 
-  /**
-   * All parts, with the node's own part last. Listings use this order, since adopted messages are
-   * usually older.
-   */
-  get partsOldestFirst(): readonly TopicPart[] {
+  /** All parts in the order of listings, with the node's own part last. */
+  get listedParts(): readonly TopicPart[] {
     return [...this.#parts.slice(1), this.own]
   }
 
@@ -223,7 +220,6 @@ export class Topic implements PartSet, PartOwner, Publisher {
     part.suspendFanout()
     this.takeConfiguration(part, isNew)
     this.#parts = [...this.#parts, part]
-    if (part.kind === 'adopted') this.intake.adopted = [...this.intake.adopted, part.intake]
     for (const channel of this.channels.values()) joinChannel(channel, part)
     part.followSettings(this.own)
     part.setPaused(this.isPaused)
@@ -249,7 +245,6 @@ export class Topic implements PartSet, PartOwner, Publisher {
 
   removePart(part: TopicPart): void {
     this.#parts = this.#parts.filter((other) => other !== part)
-    this.intake.adopted = this.intake.adopted.filter((other) => other !== part.intake)
     const counts = { ...part.stats(), depth: 0, backendDepth: 0 }
     this.#formerCounts = addTopicStats(counts, this.#formerCounts)
     for (const log of part.channels.values()) this.channels.get(log.name)?.removeLog(log)

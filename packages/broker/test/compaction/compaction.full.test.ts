@@ -7,7 +7,7 @@ import { DeadLetterQueue } from '../../src/dead/dead-letter-queue.ts'
 import { resolvePosition } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
-import { RestoredTopics } from '../../src/mounts/restored-topics.ts'
+import { addPartition } from '../support/partitions.ts'
 import { peekChannel } from '../../src/peek/peek.ts'
 import { doAll } from '../../src/base/steps.ts'
 import { inputOutput } from '../support/faulty-files.ts'
@@ -177,11 +177,11 @@ describe('a few messages do not keep their segments', () => {
     assertPins(drain(next))
   })
 
-  test('in an adopted topic', async () => {
-    const dead = pinSegments(new MemoryBroker({ ...OPTIONS, dataPath: '/dead', nodeId: 3 })).broker
-    await dead.close()
-    const broker = new MemoryBroker(OPTIONS, dead.files, dead.clock)
-    await new RestoredTopics(broker, { dataPath: '/dead', nodeId: 3 }).opened
+  test('in a partition', async () => {
+    const other = pinSegments(new MemoryBroker({ ...OPTIONS, nodeId: 3 })).broker
+    await other.close()
+    const broker = new MemoryBroker(OPTIONS, undefined, other.clock)
+    addPartition(broker, other)
     wait(broker)
     assertCompact(broker)
     const consumer = broker.consume()

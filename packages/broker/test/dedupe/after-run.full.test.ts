@@ -6,8 +6,7 @@ import { describe, test } from 'node:test'
 import { resolvePublishId } from '../../src/peek/publish-id.ts'
 import { promoteMessage } from '../../src/topic/promoting.ts'
 import { holderOf, type Leased, PERIOD_MS, Worker } from '../channel/leases/worker.ts'
-import { adopt, otherNode } from '../support/adoption.ts'
-import { deadLetters, MemoryBroker, withSettings } from '../support/memory-broker.ts'
+import { deadLetters, withSettings } from '../support/memory-broker.ts'
 import { add, AFTER, cancel, find, promote, replace, REUSE, TRACKED } from './jobs.ts'
 
 const HOUR_MS = 3_600_000
@@ -249,19 +248,6 @@ describe('a replacement of a running job', () => {
     slow.finish(run!)
     broker.pass(1)
     assert.deepEqual(slow.takeBodies(), ['third'])
-  })
-
-  test('reports a run in an adopted log, for which it cannot wait', () => {
-    const dead = otherNode()
-    dead.channel('t', 'c')
-    dead.t.changeSettings(TRACKED)
-    add(dead, 'a', 'old')
-    dead.pass(2_000)
-    const broker = new MemoryBroker()
-    adopt(broker, dead)
-    broker.consume()
-    broker.run()
-    assert.equal(replace(broker, 'a', 'new', 0, AFTER), 'running')
   })
 })
 

@@ -10,7 +10,7 @@ import { replacedRunOf } from '../../src/peek/publish-id.ts'
 import { promoteMessage } from '../../src/topic/promoting.ts'
 import { hasApplied, repeatOf } from '../../src/topic/repeats.ts'
 import { recordsIn } from '../finished/reading.ts'
-import { adopt, otherNode } from '../support/adoption.ts'
+import { addPartition, otherNode } from '../support/partitions.ts'
 import { bodiesOf, DATA_PATH, drain, ManualBroker } from '../support/manual-broker.ts'
 import { assertCountsAddUp, MemoryBroker, withSettings } from '../support/memory-broker.ts'
 import { replicator } from '../support/null-replicator.ts'
@@ -146,16 +146,16 @@ describe('a token', () => {
     }
   })
 
-  test('is known to the node that adopts the log', async () => {
+  test('is known to the node that continues the log', async () => {
     for (const call of [cancelCall, promoteCall]) {
-      const dead = otherNode()
-      dead.channel('t', 'c')
-      dead.t.changeSettings(TRACKED)
-      for (const id of 'ab') add(dead, id, id, HOUR_MS)
-      dead.pass(2_000)
-      await complete(dead, call(dead, 'a', 'token'))
+      const other = otherNode()
+      other.channel('t', 'c')
+      other.t.changeSettings(TRACKED)
+      for (const id of 'ab') add(other, id, id, HOUR_MS)
+      other.pass(2_000)
+      await complete(other, call(other, 'a', 'token'))
       const broker = new MemoryBroker()
-      adopt(broker, dead)
+      addPartition(broker, other)
       assert.ok(await complete(broker, call(broker, 'a', 'token')))
       assert.deepEqual(due(broker), call === promoteCall ? ['a'] : [])
     }

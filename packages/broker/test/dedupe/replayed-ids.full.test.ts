@@ -6,7 +6,7 @@ import { withHeaders } from '@tsq/protocol'
 import { STEP_MESSAGES } from '../../src/dedupe/replay-reader.ts'
 import { ResolvedPosition } from '../../src/history/positions.ts'
 import { cancelMessage, releaseDeadId } from '../../src/topic/cancelling.ts'
-import { adopt, otherNode } from '../support/adoption.ts'
+import { addPartition, otherNode } from '../support/partitions.ts'
 import { bodiesOf, drain } from '../support/manual-broker.ts'
 import { assertCountsAddUp, MemoryBroker, withSettings } from '../support/memory-broker.ts'
 import { listAll } from '../support/pages.ts'
@@ -67,13 +67,13 @@ test('a replaced message stays out of a replay after its replacement has been de
   assert.deepEqual(listAll(next, {}), ['straggler'])
 })
 
-test('a replay of an adopted log leaves out what was cancelled on the failed node', async () => {
+test('a replay of a partition leaves out what was cancelled on its former node', async () => {
   const dead = otherNode()
   dead.channel('t', 'c')
   dead.pub('kept', 'cancelled')
   await cancelAt(dead, 2)
   const broker = new MemoryBroker()
-  adopt(broker, dead)
+  addPartition(broker, dead)
   assert.equal(seek(broker, 'beginning'), 1)
   assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['kept'])
 })

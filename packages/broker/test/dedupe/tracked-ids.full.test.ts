@@ -4,7 +4,6 @@ import { test } from 'node:test'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
 import { IdTable } from '../../src/dedupe/id-table.ts'
-import { adopt, otherNode } from '../support/adoption.ts'
 import { inputOutput } from '../support/faulty-files.ts'
 import { bodiesOf, drain, faultyBroker } from '../support/manual-broker.ts'
 import { MemoryBroker, withChannels, withSettings } from '../support/memory-broker.ts'
@@ -214,22 +213,4 @@ test('at max_tracked_ids only new ids are refused', async () => {
   assert.equal(replace(broker, '1', 'y'), 'replaced')
   await cancel(broker, '2')
   assert.ok(add(broker, 'more', 'x'))
-})
-
-test("a failed node's ids count on the node that adopts them", async () => {
-  const dead = otherNode()
-  dead.channel('t', 'c')
-  dead.t.changeSettings(TRACKED)
-  for (const id of ['a', 'b', 'c']) add(dead, id, `${id}1`, 5_000)
-  dead.pass(2_000)
-  replace(dead, 'a', 'a2')
-  dead.run()
-  const broker = new MemoryBroker()
-  adopt(broker, dead)
-  assert.deepEqual(
-    [find(broker, 'a'), add(broker, 'a', 'a3'), replace(broker, 'b', 'b2')],
-    ['a2', false, 'replaced'],
-  )
-  assert.ok(await cancel(broker, 'c'))
-  assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['a2', 'b2'])
 })

@@ -3,7 +3,6 @@ import { test } from 'node:test'
 
 import { SEED } from '@tsq/testing'
 
-import { enumerateAdoptionCuts } from './adoption.ts'
 import { enumeratePowerCuts } from './power-cuts.ts'
 
 // The strides are primes, so that every kind of cut gets its turn.
@@ -16,7 +15,3 @@ for (const [level, latencyMs, stride] of [
     assert.ok((await enumeratePowerCuts(level, latencyMs, isChosen)) > 1_000 / stride)
   })
 }
-
-test('no power cut loses an adopted message that has moved into a log of this node', async () => {
-  assert.ok((await enumerateAdoptionCuts('write', 1_500, (state) => (state + SEED) % 5 === 0)) > 20)
-})

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 
 import { parseWhere } from '../../src/peek/filter.ts'
-import { adopt, otherNode } from '../support/adoption.ts'
+import { addPartition, otherNode } from '../support/partitions.ts'
 import { inputOutput } from '../support/faulty-files.ts'
 import { faultyBroker } from '../support/manual-broker.ts'
 import { MemoryBroker, withSettings } from '../support/memory-broker.ts'
@@ -54,14 +54,14 @@ test('a full page says that there is more only if another message matches', () =
 })
 
 test('each log continues after its own id', () => {
-  const dead = otherNode()
-  dead.channel('t', 'c')
-  for (const body of ['a1', 'a2']) dead.publish('t', body)
-  dead.pass(2_000)
+  const other = otherNode()
+  other.channel('t', 'c')
+  for (const body of ['a1', 'a2']) other.publish('t', body)
+  other.pass(2_000)
   const broker = new MemoryBroker()
   broker.channel('t', 'c')
   broker.pub('b1', 'b2', 'b3')
-  adopt(broker, dead)
+  addPartition(broker, other)
   assert.deepEqual(listAll(broker, { limit: 1 }), ['a1', 'b1', 'a2', 'b2', 'b3'])
 })
 

@@ -7,11 +7,10 @@ import { parseWhere } from '../../src/peek/filter.ts'
 import { largestKeys } from '../../src/peek/largest-keys.ts'
 import { DeadLetterQueue } from '../../src/dead/dead-letter-queue.ts'
 import { previewSeek, resolvePosition } from '../../src/history/positions.ts'
-import { replayedIds } from '../../src/history/replayed-ids.ts'
 import { peekChannel, peekTopic } from '../../src/peek/peek.ts'
 import { doAll } from '../../src/base/steps.ts'
 import { body } from '../channel/order/keyed-broker.ts'
-import { adopt, otherNode } from '../support/adoption.ts'
+import { addPartition, otherNode } from '../support/partitions.ts'
 import { inputOutput } from '../support/faulty-files.ts'
 import { MemoryBroker, withChannels } from '../support/memory-broker.ts'
 import { seek } from '../support/seek.ts'
@@ -60,7 +59,7 @@ test('a seek to an id fails instead of moving other logs to their end', async (t
   other.channel('t', 'c')
   other.pub('later')
   const alone = { own: broker.t.own, parts: [...broker.t.parts] }
-  adopt(broker, other)
+  addPartition(broker, other)
   failReads(t, broker)
   assert.equal(doAll(resolvePosition(alone, position))?.sequenceIn(alone.own), 1)
   // Only the log with the id is unreadable.
@@ -143,16 +142,4 @@ test('a preview does not take a later message for one that it cannot read', asyn
   const start = doAll(resolvePosition(broker.t, { kind: 'beginning' }))!
   const unknown = { from: null, time: null, unreadable: 'EIO: i/o error, read' }
   assert.deepEqual(previewSeek(broker.t, start), { ...unknown, messages: 10, skipped: 0 })
-})
-
-test('an adopter is not told to omit messages that this node cannot read', async (t) => {
-  const first = await withSegments({}, false)
-  const broker = await first.reopen(0, { nodeId: 8 })
-  const start = doAll(resolvePosition(broker.t, { kind: 'beginning' }))!
-  assert.equal(replayedIds(broker.t, start).length, 1)
-  const read = t.mock.method(broker.files, 'read')
-  read.mock.mockImplementationOnce(() => {
-    throw inputOutput()
-  })
-  assert.deepEqual(replayedIds(broker.t, start), [])
 })

@@ -15,7 +15,7 @@ interface OwnersContext {
   readonly shards: { homeFor(topic: TopicName): number }
 }
 
-/** The nodes that may be running: they have neither stopped nor been fenced by an adopter. */
+/** The nodes that may be running: they have neither stopped nor been fenced by another node. */
 export async function liveOwners({ nodeOwners }: OwnersContext): Promise<OwnerRecord[]> {
   return (await nodeOwners())
     .map(({ ownerRecord }) => ownerRecord)

@@ -102,7 +102,7 @@ export interface AdoptedStream {
   readonly from: string
   /** Being restored to this disk, or being moved from there into shards. */
   readonly state: 'reading' | 'served'
-  /** The backlog at the time of the adoption; undefined until the stream is restored. */
+  /** The backlog at the time of the claim; undefined until the stream is restored. */
   readonly messageCount: number | undefined
   /** The remaining backlog: see {@link messagesLeft}. */
   readonly depth: number | undefined
@@ -117,22 +117,22 @@ export interface SilentStream {
   readonly from: string
   readonly bytes: number
   /**
-   * Why this node has not adopted it.
+   * Why this node has not claimed it.
    * - `quiet`: the owner may only be slow.
-   * - `due`: the adoption is about to start.
+   * - `due`: the claim is about to start.
    * - `stopped`: the owner shut down gracefully and may return.
    * - `no room`: it does not fit on the local disk.
    * - `needs a newer tsq`: its format is unknown.
-   * - `damaged`: its readable messages were delivered, and it is kept because it has lost records.
+   * - `damaged`: its readable messages have moved, and it is kept because it has lost records.
    */
   readonly why: 'quiet' | 'due' | 'stopped' | 'no room' | 'needs a newer tsq' | 'damaged'
-  /** The time from the last poll to the adoption, unless the owner returns. Undefined if this node cannot adopt it. */
+  /** The time from the last poll to the claim, unless the owner returns. Undefined if this node cannot restore it. */
   readonly dueMs: number | undefined
   /** Whether the stream's node has left by a complete drain. */
   readonly isDrained?: boolean | undefined
 }
 
-/** The backlog of an adopted stream: the sum, over its topics, of what the slowest channel has not finished. */
+/** The backlog of a restored stream: the sum, over its topics, of what the slowest channel has not finished. */
 export function messagesLeft(topics: Iterable<TopicPart>): number {
   let left = 0
   for (const topic of topics) {

@@ -30,11 +30,11 @@ test('a partition that only one node knows of is needed', () => {
   assert.match(gapsIn([NOTHING, leading([0])]).join(), /^1 of 2 partitions/)
 })
 
-test("a dead node's stream is covered once another has adopted it before the request", () => {
+test("a dead node's stream is covered once another has taken it over before the request", () => {
   const waiting = { ...NOTHING, neededStreams: [{ streamName: 'b', address: 'b:4151' }] }
-  const adopter = { ...waiting, streams: ['b'] }
-  assert.match(gapsIn([heldThroughout(waiting, adopter)]).join(), /messages of b:4151/)
-  assert.deepEqual(gapsIn([waiting, heldThroughout(adopter, adopter)]), [])
+  const successor = { ...waiting, streams: ['b'] }
+  assert.match(gapsIn([heldThroughout(waiting, successor)]).join(), /messages of b:4151/)
+  assert.deepEqual(gapsIn([waiting, heldThroughout(successor, successor)]), [])
 })
 
 test('nothing is certain before the streams are listed, or during a restore', () => {

@@ -11,15 +11,16 @@ import {
   RecordBuffer,
   type EntryKind,
 } from '../../src/replication/record/record.ts'
-import { ADOPTED_MS, bodies, pass, twoNodes } from './nodes.ts'
+import { bodies, pass, twoNodes } from './nodes.ts'
+import { takeOver } from './successor.ts'
 import type { MemoryStreams } from './stream/memory-streams.ts'
 
 const DEFERRED = 1_500
 
 /** Of `one`, `two` and `three`, the first two are finished after the stream got its last whole checkpoint. */
 async function withChanges() {
-  const { replicaStreams, first, second } = await twoNodes()
-  const nodes = [first, second]
+  const { replicaStreams, first } = await twoNodes()
+  const nodes = [first]
   for (let i = 0; i < DEFERRED; i++) first.broker.publish('t', 'later', 3_600_000)
   const reader = first.broker.subscribe('t', 'c')
   await pass(nodes, 2_000)
@@ -33,15 +34,15 @@ async function withChanges() {
     entriesIn(replicaStreams)
       .slice(before)
       .flatMap((entry) => (entry.kind === kind ? [entry.body.length] : []))
-  /** What the second node delivers at once when the first has failed, and how many messages it defers. */
-  const adopted = async (): Promise<[string[], number]> => {
+  /** What another node delivers at once when the first has failed, and how many messages it defers. */
+  const restored = async (): Promise<[string[], number]> => {
     first.link.isCut = true
-    await pass([second], ADOPTED_MS)
+    const second = await takeOver(first)
     const next = second.broker.subscribe('t', 'c')
     await pass([second], 1_000)
     return [bodies(next), second.broker.channel('t', 'c').stats().deferredCount]
   }
-  return { replicaStreams, first, nodes, reader, added, adopted }
+  return { replicaStreams, first, nodes, reader, added, restored }
 }
 
 function recordsOf({ byName }: MemoryStreams): Map<number, Buffer> {
@@ -52,15 +53,15 @@ function entriesIn(replicaStreams: MemoryStreams) {
   return [...recordsOf(replicaStreams).values()].flatMap((record) => readRecord(record)!.entries)
 }
 
-test('the stream gets only the changes, and the node that adopts it applies them', async () => {
-  const { added, adopted } = await withChanges()
+test('the stream gets only the changes, and the node that restores it applies them', async () => {
+  const { added, restored } = await withChanges()
   assert.deepEqual(added(ENTRY.channel), [])
   assert.ok(Math.max(...added(ENTRY.channelChanges)) < 100)
-  assert.deepEqual(await adopted(), [['three'], DEFERRED + 2])
+  assert.deepEqual(await restored(), [['three'], DEFERRED + 2])
 })
 
 test('a reader that skips the changes loses nothing', async () => {
-  const { replicaStreams, adopted } = await withChanges()
+  const { replicaStreams, restored } = await withChanges()
   const records = recordsOf(replicaStreams)
   for (const [number, bytes] of records) {
     const { entries, term, writer } = readRecord(bytes)!
@@ -70,11 +71,11 @@ test('a reader that skips the changes loses nothing', async () => {
     }
     records.set(number, record.finish(term, writer))
   }
-  assert.deepEqual(await adopted(), [['one', 'two', 'three'], DEFERRED + 2])
+  assert.deepEqual(await restored(), [['one', 'two', 'three'], DEFERRED + 2])
 })
 
 test('the whole checkpoint is written again once as many messages have changed as it lists', async () => {
-  const { first, nodes, reader, added, adopted } = await withChanges()
+  const { first, nodes, reader, added, restored } = await withChanges()
   first.broker.publishMany('t', Array<string>(DEFERRED + 100).fill('m'))
   await pass(nodes, 500)
   reader.finishAll()
@@ -84,11 +85,11 @@ test('the whole checkpoint is written again once as many messages have changed a
   reader.finish(reader.deliveries[2]!)
   await pass(nodes, 2_000)
   assert.equal(added(ENTRY.channel).length, 1)
-  assert.deepEqual(await adopted(), [[], DEFERRED + 2])
+  assert.deepEqual(await restored(), [[], DEFERRED + 2])
 })
 
 test('after a loss of quorum, publishes resume although a channel changes whenever it is encoded', async () => {
-  const { replicaStreams, first, reader, adopted } = await withChanges()
+  const { replicaStreams, first, reader, restored } = await withChanges()
   replicaStreams.isAway = true
   await pass([first], 20_000)
   reader.finish(reader.deliveries[2]!)
@@ -108,11 +109,11 @@ test('after a loss of quorum, publishes resume although a channel changes whenev
   assert.equal(encoded, 1)
   first.broker.publish('t', 'four')
   await pass([first], 2_000)
-  assert.deepEqual(await adopted(), [['four'], DEFERRED + 2])
+  assert.deepEqual(await restored(), [['four'], DEFERRED + 2])
 })
 
 test('a cancel that is confirmed while a whole checkpoint is encoded survives a failover', async () => {
-  const { first, nodes, adopted } = await withChanges()
+  const { first, nodes, restored } = await withChanges()
   const topic = first.broker.topic('t')
   for (let i = 0; i < 2 * DEFERRED; i++) first.broker.publish('t', 'later', 3_600_000)
   await pass(nodes, 5_000)
@@ -120,22 +121,14 @@ test('a cancel that is confirmed while a whole checkpoint is encoded survives a 
   assert.equal(encoding.next().done, false)
   const cancel = { isConfirmed: false }
   void cancelMessage(topic, topic.own.intake.idOf(10))
-    .then(() =>
-      first.replication.replicator
-        .replicaOf('t' as never, 0, { onAcked() {}, onFailed() {} })
-        .written()
-        .then(
-          () => true,
-          () => false,
-        ),
-    )
-    .then((isWritten) => (cancel.isConfirmed = isWritten))
+    .then(() => topic.own.replica!.written())
+    .then(() => (cancel.isConfirmed = true))
   await pass(nodes, 2_000)
   topic.own.replica!.takeChannel('c', doAll(encoding)!, false)
   await pass(nodes, 250)
   for (let i = 0; i < 8 && !cancel.isConfirmed; i++) await pass(nodes, 250)
   assert.equal(cancel.isConfirmed, true)
-  assert.deepEqual(await adopted(), [['three'], 3 * DEFERRED + 1])
+  assert.deepEqual(await restored(), [['three'], 3 * DEFERRED + 1])
 })
 
 test('a cancel ahead of the cursor is restored from the stream after a power cut', async () => {

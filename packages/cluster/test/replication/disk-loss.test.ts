@@ -5,12 +5,12 @@ import { test } from 'node:test'
 
 import type { BrokerOptions } from '@tsq/broker'
 
-import type { RecordStream } from '../../src/replication/stream/replica-streams.ts'
 import { HARSHEST_CUT } from './disks.ts'
 import { MemoryStreams } from './stream/memory-streams.ts'
-import { ADOPTED_MS, pass, TestNode } from './nodes.ts'
+import { pass, TestNode } from './nodes.ts'
+import { takeOver } from './successor.ts'
 
-function delivered(node: TestNode, topic: string): string[] {
+function delivered(node: Pick<TestNode, 'broker'>, topic: string): string[] {
   const reader = node.broker.subscribe(topic, 'c')
   node.broker.run()
   return reader.deliveries.map(({ body }) => body)
@@ -101,9 +101,8 @@ test('a kill followed by a power cut loses no unsynced messages', async () => {
 test('emptied messages do not return after their segments are deleted', async () => {
   const replicaStreams = new MemoryStreams()
   const node = await startNode(replicaStreams, { maxBytesPerFile: 1_000 })
-  const other = new TestNode(2, replicaStreams)
   node.broker.subscribe('t', 'c')
-  await pass([node, other], 2_000)
+  await pass([node], 2_000)
   const topic = node.broker.topic('t')
   topic.setPaused(true)
   for (let i = 0; i < 30; i++) {
@@ -118,44 +117,28 @@ test('emptied messages do not return after their segments are deleted', async ()
   topic.own.deleteUnneeded()
   assert.ok(topic.log.firstSequence > 1)
   topic.setPaused(true)
-  await pass([node, other], 250)
+  await pass([node], 250)
   node.link.isCut = true
-  await pass([other], ADOPTED_MS)
+  const other = await takeOver(node)
   assert.deepEqual(delivered(other, 't'), ['later'])
-})
-
-test('epochs are not reused after an adoption followed by a disk loss', async () => {
-  const replicaStreams = new MemoryStreams()
-  const node = await startNode(replicaStreams)
-  const other = new TestNode(2, replicaStreams)
-  await pass([node, other], 1_000)
-  const { epoch } = node.broker.topic('t').own
-  await pass([node, other], 1_000)
-  node.link.isCut = true
-  await pass([other], ADOPTED_MS + 5_000)
-  assert.equal(replicaStreams.byName.size, 1)
-  const fresh = new TestNode(1, replicaStreams)
-  await pass([fresh, other], 10_000)
-  assert.ok(fresh.broker.topic('t').own.epoch > epoch)
 })
 
 test('newly replicated topics survive the takeover of the others', async () => {
   const replicaStreams = new MemoryStreams()
   const node = new TestNode(1, replicaStreams, undefined, undefined, 'copied')
-  const other = new TestNode(2, replicaStreams)
-  await pass([node, other], 1_000)
+  await pass([node], 1_000)
   for (const topic of ['copied', 'plain']) {
     node.broker.channel(topic, 'c')
     node.broker.publish(topic, topic)
   }
-  await pass([node, other], 15_000)
+  await pass([node], 15_000)
   node.link.isCut = true
-  await pass([other], ADOPTED_MS)
+  const other = await takeOver(node)
   assert.deepEqual(delivered(other, 'copied'), ['copied'])
   // `--replicated-topics` has changed.
   const back = new TestNode(1, replicaStreams, node.files.afterKill())
-  await pass([back, other], 10_000)
-  assert.match(back.notes.join('\n'), /was taken over by b2/)
+  await pass([back], 10_000)
+  assert.match(back.notes.join('\n'), /was taken over by b9/)
   assert.deepEqual(delivered(back, 'plain'), ['plain'])
   assert.deepEqual(delivered(back, 'copied'), [])
 })
@@ -171,33 +154,13 @@ test('a full disk is logged once, not every five seconds', async () => {
   assert.equal(node.notes.filter((text) => text.includes('ENOSPC')).length, 1)
 })
 
-/** The first record is sent twice. */
-class RepeatingStreams extends MemoryStreams {
-  /** Delivers the duplicate. */
-  repeat: (() => Promise<unknown>) | undefined
-
-  override stream(streamName: string): RecordStream {
-    const stream = super.stream(streamName)
-    const append = (record: Uint8Array, last: number): Promise<number | undefined> => {
-      const copy = Buffer.from(record)
-      this.repeat ??= () => stream.append(copy, last)
-      return stream.append(record, last)
-    }
-    return { ...stream, append }
-  }
-}
-
-test('epochs are not reused after a delayed reservation followed by a disk loss', async () => {
-  const replicaStreams = new RepeatingStreams()
+test('an epoch is used only once the stream has its reservation', async () => {
+  const replicaStreams = new MemoryStreams()
   const node = await startNode(replicaStreams)
   const { replicator } = node.replication
-  // Most of what was reserved at the start is used up.
-  replicator.nextEpoch(1_000)
-  await pass([node], 1_000)
-  const epoch = replicator.nextEpoch(2_000)
-  node.link.isCut = true
-  await replicaStreams.repeat!()
-  const fresh = new TestNode(1, replicaStreams)
-  await pass([fresh], 10_000)
-  assert.ok(fresh.broker.topic('t').own.epoch > epoch)
+  replicaStreams.isAway = true
+  assert.throws(() => replicator.nextEpoch(10_000), /no quorum to create a topic/)
+  replicaStreams.isAway = false
+  await pass([node], 3_000)
+  assert.equal(replicator.nextEpoch(10_000), 10_001)
 })

@@ -1,4 +1,5 @@
-// Nodes that replicate to in-memory streams, on manual clocks.
+// Nodes that write the streams that 0.9.0 has left them, in memory and on manual clocks. They have no
+// shards, so they neither move a log nor claim the stream of another node.
 
 import assert from 'node:assert/strict'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -79,7 +80,7 @@ export class TestNode {
 }
 
 /** Advances the clocks of these nodes. All others are stalled. */
-export async function pass(nodes: readonly TestNode[], ms: number): Promise<false> {
+export async function pass(nodes: readonly Pick<TestNode, 'clock'>[], ms: number): Promise<false> {
   for (let passed = 0; passed < ms; passed += STEP_MS) {
     for (const { clock } of nodes) {
       clock.advance(STEP_MS)
@@ -93,9 +94,6 @@ export async function pass(nodes: readonly TestNode[], ms: number): Promise<fals
 }
 
 type Reader = ReturnType<MemoryBroker['subscribe']>
-
-/** Longer than it takes to adopt a stream. */
-export const ADOPTED_MS = 25_000
 
 export function bodies({ deliveries }: Reader): string[] {
   return deliveries.map(({ body }) => body)

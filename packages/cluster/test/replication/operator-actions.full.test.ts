@@ -8,16 +8,26 @@ import { MemoryBroker } from '@tsq/broker/testing'
 
 import { HARSHEST_CUT, importTopic } from './disks.ts'
 import { MemoryStreams } from './stream/memory-streams.ts'
-import { ADOPTED_MS, bodies, finishAll, pass, TestNode, twoNodes } from './nodes.ts'
+import { bodies, finishAll, pass, TestNode, twoNodes } from './nodes.ts'
+import { takeOver, takeOverStream } from './successor.ts'
 
 const FIRST = ['one', 'three', 'two']
 
 /** What the nodes deliver together, sorted. */
-async function delivered(nodes: TestNode[], topic = 't', channel = 'c') {
+async function delivered(nodes: Pick<TestNode, 'broker' | 'clock'>[], topic = 't', channel = 'c') {
   await pass(nodes, 2_000)
   const readers = nodes.map(({ broker }) => broker.subscribe(topic, channel))
   await pass(nodes, 2_000)
   return readers.flatMap(bodies).toSorted()
+}
+
+/** What a node that has left its stream and that stream have together. Both are moved into shards. */
+async function moved(node: TestNode, topic = 't', channel = 'c'): Promise<Set<string>> {
+  await pass([node], 10_000)
+  assert.equal(node.replication.streamName, undefined, node.notes.join('\n'))
+  const [streamName] = node.replicaStreams.byName.keys()
+  const successor = await takeOverStream(node.replicaStreams, streamName!)
+  return new Set(await delivered([node, successor], topic, channel))
 }
 
 async function end(node: TestNode, how = 'crash') {
@@ -50,7 +60,7 @@ function replay(broker: MemoryBroker) {
 for (const before of ['crash', 'shutdown']) {
   for (const after of ['crash', 'shutdown']) {
     test(`${before}, run without replication, ${after}, takeover: each message is delivered once`, async () => {
-      const { replicaStreams, first, second } = await twoNodes()
+      const { replicaStreams, first } = await twoNodes()
       const files = await runUnreplicated(
         await end(first, before),
         (broker) => {
@@ -60,8 +70,7 @@ for (const before of ['crash', 'shutdown']) {
         },
         after,
       )
-      await pass([second], before === 'crash' ? ADOPTED_MS : 320_000)
-      assert.equal(second.replication.adopted.length, 1)
+      const second = await takeOver(first)
       const nodes = [new TestNode(1, replicaStreams, files), second]
       assert.deepEqual(await delivered(nodes), ['one', 'plain', 'three', 'two'])
       assert.deepEqual(await delivered(nodes, 't', 'added'), ['plain'])
@@ -71,14 +80,14 @@ for (const before of ['crash', 'shutdown']) {
 }
 
 test('messages of a run without replication are replicated when the stream is resumed', async () => {
-  const { replicaStreams, first, second } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const files = await runUnreplicated(await end(first, 'shutdown'), (broker) =>
     broker.publish('t', 'plain'),
   )
   const back = new TestNode(1, replicaStreams, files)
-  await pass([back, second], 2_000)
+  await pass([back], 2_000)
   assert.equal(back.replication.streamName, first.replication.streamName)
-  await pass([second], ADOPTED_MS)
+  const second = await takeOver(first)
   assert.deepEqual(await delivered([second]), ['one', 'plain', 'three', 'two'])
 })
 
@@ -88,22 +97,20 @@ test('messages that a power cut took survive a run without replication', async (
   const files = await runUnreplicated(first.files.afterPowerCut(HARSHEST_CUT), (broker) =>
     broker.publish('t', 'plain'),
   )
-  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, files)]), [
-    'one',
-    'plain',
-    'three',
-    'two',
-  ])
+  assert.deepEqual(
+    await moved(new TestNode(1, replicaStreams, files)),
+    new Set(['plain', ...FIRST]),
+  )
 })
 
 test('messages published just before a crash are not duplicated, even after a start without NATS', async () => {
-  const { replicaStreams, first, second } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   first.broker.publish('t', 'last')
   await pass([first], 250)
   const offline = first.afterKill()
   offline.link.isCut = true
   await offline.stop()
-  await pass([second], ADOPTED_MS)
+  const second = await takeOver(first)
   assert.deepEqual(await delivered([new TestNode(1, replicaStreams, offline.files), second]), [
     'last',
     ...FIRST,
@@ -112,7 +119,7 @@ test('messages published just before a crash are not duplicated, even after a st
 
 for (const isReplicated of [true, false]) {
   test(`a replay of local history ${isReplicated ? 'with' : 'without'} replication survives a takeover`, async () => {
-    const { replicaStreams, first, second } = await twoNodes()
+    const { replicaStreams, first } = await twoNodes()
     first.broker.topic('t').changeSettings({ retain_for: '1d' })
     const reader = first.broker.subscribe('t', 'c')
     first.broker.publishMany('t', Array(3).fill('x'.repeat(500_000)))
@@ -124,35 +131,36 @@ for (const isReplicated of [true, false]) {
     if (isReplicated) replay(first.broker)
     await pass([first], 1_000)
     const files = isReplicated ? await end(first) : await runUnreplicated(await end(first), replay)
-    await pass([second], ADOPTED_MS)
+    const second = await takeOver(first)
     assert.equal((await delivered([new TestNode(1, replicaStreams, files), second])).length, 6)
   })
 }
 
 test('a topic that was imported while its node was down survives the takeover', async () => {
-  const { replicaStreams, first, second } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const files = importTopic(await end(first), 1, 'old', ['imported'])
-  await pass([second], ADOPTED_MS)
+  const second = await takeOver(first)
   const nodes = [new TestNode(1, replicaStreams, files), second]
   assert.deepEqual(await delivered(nodes, 'old'), ['imported'])
   assert.deepEqual(await delivered(nodes), FIRST)
 })
 
 test('a topic that is deselected and selected again is replicated again', async () => {
-  const { replicaStreams, first, second } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const without = new TestNode(1, replicaStreams, await end(first, 'shutdown'), {}, 'other')
   await pass([without], 1_000)
   await pass([new TestNode(1, replicaStreams, await end(without, 'shutdown'))], 2_000)
-  await pass([second], ADOPTED_MS)
+  const second = await takeOver(first)
   assert.deepEqual(await delivered([second]), FIRST)
 })
 
 test('a topic that was deselected while NATS was unreachable keeps its new messages', async () => {
-  const { replicaStreams, first, second } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const without = new TestNode(1, replicaStreams, await end(first), {}, 'other')
   without.link.isCut = true
   without.broker.publish('t', 'plain')
-  await pass([without, second], ADOPTED_MS)
+  await pass([without], 3_000)
+  const second = await takeOver(first)
   assert.deepEqual(await delivered([without.afterKill(), second]), ['one', 'plain', 'three', 'two'])
 })
 
@@ -162,44 +170,17 @@ test('a backup keeps a topic that a later run removed from the stream', async ()
   const without = new TestNode(1, replicaStreams, backup.afterKill(), {}, 'other')
   await pass([without], 1_000)
   await end(without)
-  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, backup)]), FIRST)
+  assert.deepEqual(await moved(new TestNode(1, replicaStreams, backup)), new Set(FIRST))
 })
 
-test('a node that moves to another NATS cluster and back keeps everything', async () => {
-  const { replicaStreams, first, second } = await twoNodes()
-  const moved = new TestNode(1, new MemoryStreams(), await end(first))
-  await pass([moved, second], ADOPTED_MS)
-  moved.broker.publish('t', 'moved')
-  await pass([moved], 500)
-  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, await end(moved))]), [
-    'moved',
-    ...FIRST,
-  ])
+test('a node that moves to another NATS cluster keeps everything', async () => {
+  const { first } = await twoNodes()
+  assert.deepEqual(await delivered([new TestNode(1, new MemoryStreams(), await end(first))]), FIRST)
 })
 
-test('a node may change its id, but not to that of a running node', async () => {
-  const { replicaStreams, first, second } = await twoNodes()
-  const clash = new TestNode(2, replicaStreams, await end(first))
-  await pass([clash, second], 8_000)
-  await assert.rejects(clash.started, /node id 2 is in use by b2/)
-  const renamed = new TestNode(3, replicaStreams, await end(clash))
-  assert.deepEqual(await delivered([renamed, second]), FIRST)
-  assert.equal(renamed.replication.streamName, first.replication.streamName)
-  const twin = new TestNode(3, replicaStreams)
-  await pass([twin, renamed], 8_000)
-  await assert.rejects(twin.started, /node id 3 is in use/)
-})
-
-test('a node that takes the id of a dead one does not reuse its message ids', async () => {
-  const { replicaStreams, first, second } = await twoNodes()
-  second.broker.channel('t', 'c')
-  await end(first)
-  const renamed = new TestNode(1, replicaStreams, await end(second, 'shutdown'))
-  await pass([renamed], ADOPTED_MS)
-  const reader = renamed.broker.subscribe('t', 'c')
-  renamed.broker.publish('t', 'new')
-  await pass([renamed], 500)
-  assert.equal(new Set(reader.deliveries.map(({ id }) => id)).size, 4)
+test('a node with another id leaves its stream, and loses nothing', async () => {
+  const { replicaStreams, first } = await twoNodes()
+  assert.deepEqual(await moved(new TestNode(3, replicaStreams, await end(first))), new Set(FIRST))
 })
 
 for (const [what, topic, channel] of [
@@ -215,10 +196,13 @@ for (const [what, topic, channel] of [
     await pass([first], 500)
     await end(first)
     const expected = what === 'messages' ? ['later', ...FIRST] : ['later']
-    assert.deepEqual(
-      await delivered([new TestNode(1, replicaStreams, snapshot)], topic, channel),
-      expected,
-    )
+    const back = new TestNode(1, replicaStreams, snapshot)
+    await pass([back], 10_000)
+    const isResumed = back.replication.streamName !== undefined
+    const found = await (isResumed
+      ? delivered([back], topic, channel)
+      : moved(back, topic, channel))
+    assert.deepEqual([...found], expected)
   })
 }
 
@@ -231,13 +215,8 @@ test('a backup that ran without replication and the stream both keep their messa
   await pass([next], 500)
   await end(next)
   const files = await runUnreplicated(backup, (broker) => broker.publish('t', 'plain'))
-  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, files)]), [
-    'later',
-    'one',
-    'plain',
-    'three',
-    'two',
-  ])
+  const expected = new Set(['later', 'plain', ...FIRST])
+  assert.deepEqual(await moved(new TestNode(1, replicaStreams, files)), expected)
 })
 
 test('a backup whose log is older than its .home gets the rest from the stream', async () => {
@@ -246,21 +225,20 @@ test('a backup whose log is older than its .home gets the rest from the stream',
   first.broker.publish('t', 'later')
   await pass([first], 20_000)
   backup.put('/data/topics/.home', (await end(first)).readWhole('/data/topics/.home')!)
-  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, backup)]), ['later', ...FIRST])
+  assert.deepEqual(
+    await moved(new TestNode(1, replicaStreams, backup)),
+    new Set(['later', ...FIRST]),
+  )
 })
 
-test('a node keeps its messages if its stream was adopted from an older backup of NATS', async () => {
-  const { replicaStreams, first, second } = await twoNodes()
+test('a node keeps its messages if its stream was taken over from an older backup of NATS', async () => {
+  const { replicaStreams, first } = await twoNodes()
   const stream = replicaStreams.byName.get(first.replication.streamName!)!
   const backup = { last: stream.last, records: new Map(stream.records) }
   first.broker.publish('t', 'later')
   await pass([first], 6_000)
   Object.assign(stream, backup)
-  const reader = second.broker.subscribe('t', 'c')
-  await pass([second], ADOPTED_MS)
-  finishAll(second, reader)
-  await pass([second], 3_000)
-  assert.equal(replicaStreams.byName.size, 1)
+  await (await takeOver(first)).settle()
   assert.deepEqual(await delivered([first.afterKill()]), ['later', ...FIRST])
 })
 
@@ -282,24 +260,6 @@ for (const [what, nodeId, isOlder] of [
   })
 }
 
-test('after a restore, a FIN for an adopted message does not finish a new one of the same number', async () => {
-  const { replicaStreams, first } = await twoNodes()
-  const backup = await end(first, 'shutdown')
-  const next = new TestNode(1, replicaStreams, backup.afterKill())
-  await pass([next], 1_000)
-  next.broker.publish('t', 'later')
-  await pass([next], 500)
-  await end(next)
-  const restored = new TestNode(1, replicaStreams, backup)
-  await pass([restored], 2_000)
-  const reader = restored.broker.subscribe('t', 'c')
-  restored.broker.publish('t', 'new')
-  await pass([restored], 500)
-  for (const { id, body } of reader.deliveries) if (body !== 'new') reader.finish({ id })
-  restored.broker.channel('t', 'c').unsubscribe(reader)
-  assert.deepEqual(await delivered([restored]), ['new'])
-})
-
 test('messages that a power cut took survive damage to topic.json', async () => {
   const { replicaStreams, first } = await twoNodes()
   await pass([first], 20_000)
@@ -308,15 +268,7 @@ test('messages that a power cut took survive damage to topic.json', async () => 
   first.link.isCut = true
   const files = first.files.afterPowerCut({ ...HARSHEST_CUT, isEntryKept: () => true })
   files.put('/data/topics/t/topic.json', Buffer.from('{'))
-  const back = new TestNode(1, replicaStreams, files)
-  await pass([back], 2_000)
-  const reader = back.broker.subscribe('t', 'c')
-  await pass([back], 2_000)
-  assert.deepEqual(new Set(bodies(reader)), new Set(['last', ...FIRST]))
-  finishAll(back, reader)
-  const count = reader.deliveries.length
-  await pass([back], 70_000)
-  assert.equal(reader.deliveries.length, count, 'both copies can be finished')
+  assert.deepEqual(await moved(new TestNode(1, replicaStreams, files)), new Set(['last', ...FIRST]))
 })
 
 test('a replicated run syncs the segments of a run without replication', async () => {

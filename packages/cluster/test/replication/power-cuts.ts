@@ -1,4 +1,4 @@
-// Cuts a node's power at random file operations, also during an adoption. Its disk and the streams must together have every
+// Cuts a node's power at random file operations. Its disk and its stream must together have every
 // acknowledged message.
 // Run: node packages/cluster/dist/test/replication/power-cuts.js
 
@@ -9,16 +9,16 @@ import { RecordingFiles } from '@tsq/broker/testing'
 import { Random, runInParts } from '@tsq/testing'
 
 import { MemoryStreams } from './stream/memory-streams.ts'
-import { pass, TestNode } from './nodes.ts'
+import { bodies as bodiesOf, pass, TestNode } from './nodes.ts'
+import { takeOverStream } from './successor.ts'
 
 const TOPIC = 't'
 const CHANNELS = ['c', 'd']
-const CUTS = 8
+const CUTS = 16
 /** The average number of file operations between cuts. */
 const CHANGES_A_CUT = 15
 /** The node may have to wait for its old stream to be silent. */
 const OPEN_MS = 10_000
-const ADOPTED_MS = 40_000
 
 /** The state at the moment of a power cut. */
 interface Left {
@@ -44,7 +44,7 @@ function nodeOn(nodeId: number, files: RecordingFiles, replicaStreams: MemoryStr
   return new TestNode(nodeId, replicaStreams, files as unknown as MemoryFiles)
 }
 
-function readersOf({ broker }: TestNode): ReadonlyMap<string, Reader> {
+function readersOf({ broker }: Pick<TestNode, 'broker'>): ReadonlyMap<string, Reader> {
   return new Map(CHANNELS.map((name) => [name, broker.subscribe(TOPIC, name)]))
 }
 
@@ -102,7 +102,6 @@ class Scenario {
   }
 }
 
-/** A node with its own topics. */
 async function use(random: Random): Promise<readonly Left[]> {
   const scenario = new Scenario(random)
   const node = scenario.start(1)
@@ -116,42 +115,30 @@ async function use(random: Random): Promise<readonly Left[]> {
   return scenario.left
 }
 
-/** A node that adopts a dead node's stream. */
-async function adopt(random: Random): Promise<readonly Left[]> {
-  const scenario = new Scenario(random)
-  const dead = new TestNode(1, scenario.replicaStreams)
-  await pass([dead], 1_000)
-  for (const name of CHANNELS) dead.broker.channel(TOPIC, name)
-  for (let i = random.between(5, 30); i > 0; i--) await scenario.publish(dead)
-  dead.link.isCut = true
-  const node = scenario.start(2)
-  await pass([node], 1_000)
-  const readers = readersOf(node)
-  for (let passed = 0; passed < ADOPTED_MS && !scenario.isDone; passed += 1_000) {
-    await pass([node], 1_000)
-    scenario.finishSome(readers)
-  }
-  return scenario.left
-}
-
 async function check({ nodeId, files, replicaStreams, pending }: Left): Promise<void> {
   const node = nodeOn(nodeId, files, replicaStreams)
   await pass([node], OPEN_MS)
-  const readers = readersOf(node)
-  const missing = (): string[] =>
-    [...readers].flatMap(([name, reader]) => {
-      const received = new Set(reader.deliveries.map(({ body }) => body))
-      return [...pending.get(name)!].filter((body) => !received.has(body))
-    })
-  await pass([node], 500)
-  if (missing().length > 0) await pass([node], ADOPTED_MS)
-  assert.deepEqual(missing(), [], node.notes.join('\n'))
+  // A stream that the node has not resumed is moved together with the node's logs.
+  const left = [...replicaStreams.byName.keys()].filter(
+    (name) => name !== node.replication.streamName,
+  )
+  const holders = [
+    node,
+    ...(await Promise.all(left.map((name) => takeOverStream(replicaStreams, name)))),
+  ]
+  const readers = holders.map(readersOf)
+  await pass(holders, 500)
+  const missing = CHANNELS.flatMap((name) => {
+    const received = new Set(readers.flatMap((one) => bodiesOf(one.get(name)!)))
+    return [...pending.get(name)!.difference(received)]
+  })
+  assert.deepEqual(missing, [], node.notes.join('\n'))
 }
 
 /** Returns how many power cuts there were. */
 export async function cutPower(seed: number): Promise<number> {
   const random = new Random(seed)
-  const cuts = [...(await use(random)), ...(await adopt(random))]
+  const cuts = await use(random)
   for (const [i, left] of cuts.entries()) {
     try {
       await check(left)

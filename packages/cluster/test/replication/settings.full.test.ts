@@ -8,39 +8,34 @@ import { Consumer } from '@tsq/broker/testing'
 import type { ChannelName } from '@tsq/protocol'
 
 import { MemoryStreams } from './stream/memory-streams.ts'
-import { ADOPTED_MS, pass, TestNode } from './nodes.ts'
+import { pass, TestNode } from './nodes.ts'
+import { type Successor, takeOver } from './successor.ts'
 
 const C = 'c' as ChannelName
 
-interface Pair {
-  readonly replicaStreams: MemoryStreams
-  readonly first: TestNode
-  readonly second: TestNode
+type Served = Pick<TestNode, 'broker'>
+
+async function start(): Promise<TestNode> {
+  const node = new TestNode(1, new MemoryStreams())
+  await pass([node], 1_000)
+  return node
 }
 
-async function pair(): Promise<Pair> {
-  const replicaStreams = new MemoryStreams()
-  const [first, second] = [new TestNode(1, replicaStreams), new TestNode(2, replicaStreams)]
-  await pass([first, second], 1_000)
-  return { replicaStreams, first, second }
-}
-
-/** The first node dies with its disk, and the other one takes over its topics. */
-async function lose({ first, second }: Pair): Promise<void> {
-  await pass([first, second], 3_000)
-  first.link.isCut = true
-  await pass([second], ADOPTED_MS)
-  assert.ok(second.replication.adopted.length > 0, second.notes.join('\n'))
+/** The node dies with its disk, and another one takes over its topics. */
+async function lose(node: TestNode): Promise<Successor> {
+  await pass([node], 3_000)
+  node.link.isCut = true
+  return takeOver(node)
 }
 
 /** What a consumer with header support receives. */
-function consume({ broker }: TestNode, topic = 't', channel = 'c'): Consumer {
+function consume({ broker }: Served, topic = 't', channel = 'c'): Consumer {
   const consumer = new Consumer(broker.channel(topic, channel), { takesHeaders: true })
   broker.run()
   return consumer
 }
 
-function seek({ broker }: TestNode, to: string, channel = C): void {
+function seek({ broker }: Served, to: string, channel = C): void {
   const topic = broker.topic('t')
   const place = parsePosition(to, broker.clock.wallMs())!
   topic.seekChannel(topic.channel(channel), doAll(resolvePosition(topic, place))!)
@@ -48,15 +43,15 @@ function seek({ broker }: TestNode, to: string, channel = C): void {
 }
 
 test('headers survive a failover, also those of deferred messages', async () => {
-  const nodes = await pair()
-  const { broker } = nodes.first
+  const first = await start()
+  const { broker } = first
   broker.channel('t', 'c')
   broker.publish('t', 'plain')
   broker.publish('t', 'headed', 0, { '##key': 'c7' })
   broker.publish('t', 'later', 40_000, { a: 1 })
-  await lose(nodes)
-  const consumer = consume(nodes.second)
-  await pass([nodes.second], 45_000)
+  const second = await lose(first)
+  const consumer = consume(second)
+  await pass([second], 45_000)
   assert.deepEqual(
     consumer.take().map(({ body, headers }) => [body, headers]),
     [
@@ -67,54 +62,36 @@ test('headers survive a failover, also those of deferred messages', async () => 
   )
 })
 
-test('an adopter that lacks a topic gets its settings and those of its channels', async () => {
-  const nodes = await pair()
-  const topic = nodes.first.broker.topic('t')
+test('the settings of a topic and of its channels survive a failover', async () => {
+  const first = await start()
+  const topic = first.broker.topic('t')
   topic.channel(C)
   topic.changeSettings({ ttl: '1h', retain_for: '7d' })
   topic.changeSettings({ rate: 50 }, C)
-  await lose(nodes)
-  const adopted = nodes.second.broker.topic('t').settings
-  assert.deepEqual(adopted.view().own, { ttl: '1h', retain_for: '7d' })
-  assert.deepEqual(adopted.view(C).own, { rate: 50 })
-})
-
-test("a topic that exists on both nodes uses the adopter's settings", async () => {
-  const nodes = await pair()
-  for (const [{ broker }, ttl] of [
-    [nodes.first, '1h'],
-    [nodes.second, '10s'],
-  ] as const) {
-    broker.topic('t').changeSettings({ ttl })
-    broker.channel('t', 'c')
-  }
-  nodes.first.broker.publish('t', 'old')
-  await lose(nodes)
-  const { broker } = nodes.second
-  assert.deepEqual(broker.topic('t').settings.view().own, { ttl: '10s' })
-  assert.deepEqual(consume(nodes.second).takeBodies(), [])
-  assert.equal(broker.channel('t', 'c').stats().expiredCount, 1)
+  const second = await lose(first)
+  const { settings } = second.broker.topic('t')
+  assert.deepEqual(settings.view().own, { ttl: '1h', retain_for: '7d' })
+  assert.deepEqual(settings.view(C).own, { rate: 50 })
 })
 
 test('a rewound channel is replayed from the stream, and gets no extra messages', async () => {
-  const nodes = await pair()
-  const { first, second } = nodes
+  const first = await start()
   first.broker.topic('t').changeSettings({ retain_for: '1h' })
   first.broker.channel('t', 'c')
   first.broker.publishMany('t', ['one', 'two', 'three'])
   const consumer = consume(first)
   assert.deepEqual(consumer.finishAll(), ['one', 'two', 'three'])
   consumer.leave()
-  await pass([first, second], 3_000)
+  await pass([first], 3_000)
   seek(first, 'beginning')
   first.broker.publish('t', 'four')
-  await lose(nodes)
+  const second = await lose(first)
   assert.deepEqual(consume(second).takeBodies(), ['one', 'two', 'three', 'four'])
 })
 
 test('a replay skips messages that existed only on the lost disk', async () => {
-  const nodes = await pair()
-  const { replicaStreams, first, second } = nodes
+  const first = await start()
+  const { replicaStreams } = first
   first.broker.topic('t').changeSettings({ retain_for: '1h' })
   first.broker.channel('t', 'c')
   const body = 'x'.repeat(2_000)
@@ -123,27 +100,23 @@ test('a replay skips messages that existed only on the lost disk', async () => {
     for (let j = 0; j < 8; j++) first.broker.publish('t', body)
     first.broker.run()
     consumer.finishAll()
-    if (i % 100 === 0) await pass([first, second], 1_000)
+    if (i % 100 === 0) await pass([first], 1_000)
   }
-  await pass([first, second], 60_000)
+  await pass([first], 60_000)
   const stream = replicaStreams.byName.get(first.replication.streamName!)!
   assert.ok(stream.first > 10, 'the head of the stream was purged')
   consumer.leave()
   seek(first, 'beginning')
   first.broker.publish('t', 'new')
-  await lose(nodes)
+  const second = await lose(first)
   const again = consume(second)
   await pass([second], 2_000)
   assert.equal(again.newest.body, 'new')
   assert.ok(again.deliveries.length < 8_000)
-  again.finishAll()
-  await pass([second], 5_000)
-  assert.equal(second.replication.adopted[0]?.state, 'settled', second.notes.join('\n'))
 })
 
-test("adopted messages that fail go to the adopter's dead-letter queue", async () => {
-  const nodes = await pair()
-  const { first, second } = nodes
+test('dead letters and attempts survive a failover', async () => {
+  const first = await start()
   const topic = first.broker.topic('t')
   topic.changeSettings({ max_attempts: 1 })
   topic.channel(C)
@@ -151,8 +124,8 @@ test("adopted messages that fail go to the adopter's dead-letter queue", async (
   first.broker.publish('t', 'two')
   const before = consume(first)
   before.requeue(before.deliveries[0]!, 0)
-  await pass([first, second], 2_000)
-  await lose(nodes)
+  await pass([first], 2_000)
+  const second = await lose(first)
   const after = consume(second)
   assert.deepEqual(after.takeBodies(), ['two'])
   after.requeue(after.newest, 0)
@@ -160,73 +133,45 @@ test("adopted messages that fail go to the adopter's dead-letter queue", async (
   const letters = consume(second, 't.c.dead', 'kept')
   await pass([second], 1_000)
   assert.deepEqual(letters.takeBodies().toSorted(), ['one', 'two'])
-  letters.finish(letters.deliveries[0]!)
-  letters.finish(letters.deliveries[1]!)
-  await pass([second], 5_000)
-  assert.equal(second.replication.adopted[0]?.state, 'settled', second.notes.join('\n'))
 })
 
-test('adopted messages with the same key keep their order', async () => {
-  const nodes = await pair()
-  const { broker } = nodes.first
+test('the order of a key survives a failover', async () => {
+  const first = await start()
+  const { broker } = first
   broker.topic('t').changeSettings({ order_by: 'json:/of' })
   broker.channel('t', 'c')
   const [ann, bob] = ['{"of":"ann"}', '{"of":"bob"}']
   broker.publishMany('t', [ann, `${ann} `, bob, `${ann}  `])
-  await lose(nodes)
-  const consumer = consume(nodes.second)
+  const second = await lose(first)
+  const consumer = consume(second)
   assert.deepEqual(consumer.takeBodies(), [ann, bob])
   consumer.requeue(consumer.deliveries[0]!, 1_000)
-  await pass([nodes.second], 500)
+  await pass([second], 500)
   assert.deepEqual(consumer.take(), [])
-  await pass([nodes.second], 1_000)
+  await pass([second], 1_000)
   assert.deepEqual(consumer.takeBodies(), [ann])
   consumer.finish(consumer.newest)
-  await pass([nodes.second], 500)
+  await pass([second], 500)
   assert.deepEqual(consumer.takeBodies(), [`${ann} `])
 })
 
 test('a single-channel message stays in its channel, and a cancelled one stays cancelled', async () => {
-  const nodes = await pair()
-  const { broker } = nodes.first
+  const first = await start()
+  const { broker } = first
   for (const name of ['c', 'd']) broker.channel('t', name)
   const topic = broker.topic('t')
   topic.intake.publishFor(C, Buffer.from('for c'), false)
   const { end } = broker.publishMany('t', ['one', 'two'])
   broker.run()
   void cancelMessage(topic, topic.intake.idOf(end - 1))
-  await lose(nodes)
-  assert.deepEqual(consume(nodes.second).takeBodies().toSorted(), ['for c', 'one'])
-  assert.deepEqual(consume(nodes.second, 't', 'd').takeBodies(), ['one'])
-})
-
-test('an adopted backlog does not count towards max_depth', async () => {
-  const nodes = await pair()
-  for (const { broker } of [nodes.first, nodes.second]) broker.channel('t', 'c')
-  nodes.first.broker.publishMany('t', ['one', 'two', 'three'])
-  const { broker } = nodes.second
-  broker.topic('t').changeSettings({ max_depth: 2 })
-  await lose(nodes)
-  broker.publish('t', 'four')
-  broker.run()
-  broker.publish('t', 'five')
-  broker.run()
-  assert.throws(() => broker.publish('t', 'six'), { message: /2 waiting, max_depth is 2$/ })
-  broker.topic('t').changeSettings({ when_full: 'drop_oldest' })
-  broker.publish('t', 'six')
-  broker.run()
-  await pass([nodes.second], 1_000)
-  assert.deepEqual(consume(nodes.second).takeBodies().toSorted(), [
-    'five',
-    'one',
-    'six',
-    'three',
-    'two',
-  ])
+  const second = await lose(first)
+  assert.deepEqual(consume(second).takeBodies().toSorted(), ['for c', 'one'])
+  assert.deepEqual(consume(second, 't', 'd').takeBodies(), ['one'])
 })
 
 test('a duplicate is acknowledged with its original, and stored if the original failed', async () => {
-  const { replicaStreams, first } = await pair()
+  const first = await start()
+  const { replicaStreams } = first
   const { broker } = first
   broker.topic('t').changeSettings({ dedupe_by: 'body' })
   broker.channel('t', 'c')
@@ -248,11 +193,11 @@ test('a duplicate is acknowledged with its original, and stored if the original 
 })
 
 test('a publish that never reached the stream does not count as stored after a restart', async () => {
-  const nodes = await pair()
-  const { replicaStreams, first, second } = nodes
+  const first = await start()
+  const { replicaStreams } = first
   first.broker.topic('t').changeSettings({ dedupe_by: 'body' })
   first.broker.channel('t', 'c')
-  await pass([first, second], 10_000)
+  await pass([first], 10_000)
   replicaStreams.isAway = true
   first.broker.publish('t', 'one')
   first.broker.run()
@@ -266,21 +211,21 @@ test('a publish that never reached the stream does not count as stored after a r
   const ticket = back.broker.publish('t', 'one')
   await pass([back], 1_000)
   const outcome = back.broker.outcome('t', ticket)
-  await lose({ replicaStreams, first: back, second })
+  const second = await lose(back)
   const found = consume(second).takeBodies()
   assert.ok(outcome === 'pending' || found.includes('one'), `${outcome}, and then: ${found.join()}`)
 })
 
-test('a node whose stream was adopted keeps its history, and replays only that', async () => {
-  const { first, second } = await pair()
+test('a node whose stream was taken over keeps its history, and replays only that', async () => {
+  const first = await start()
   first.broker.topic('t').changeSettings({ retain_for: '1h', dedupe_by: 'body' })
   first.broker.channel('t', 'c')
   first.broker.publishMany('t', ['one', 'two'])
   const consumer = consume(first)
   consumer.finish(consumer.deliveries[0]!)
-  await pass([first, second], 3_000)
-  await pass([second], ADOPTED_MS)
-  await pass([first, second], 10_000)
+  await pass([first], 3_000)
+  await takeOver(first)
+  await pass([first], 10_000)
   assert.match(first.notes.join('\n'), /was taken over by another node/)
   const again = consume(first)
   assert.deepEqual(again.takeBodies(), [])
@@ -288,11 +233,7 @@ test('a node whose stream was adopted keeps its history, and replays only that',
     retain_for: '1h',
     dedupe_by: 'body',
   })
-  const ticket = first.broker.publish('t', 'one')
-  await pass([first, second], 1_000)
-  assert.equal(first.broker.outcome('t', ticket), 'acknowledged')
-  assert.deepEqual(again.takeBodies(), ['one'])
   seek(first, 'beginning')
-  await pass([first, second], 1_000)
-  assert.deepEqual(again.takeBodies(), ['one', 'two', 'one'])
+  await pass([first], 1_000)
+  assert.deepEqual(again.takeBodies(), ['one', 'two'])
 })

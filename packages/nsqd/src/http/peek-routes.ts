@@ -69,7 +69,7 @@ async function peekMessages(nsqd: HttpHost, request: HttpRequest): Promise<Peeke
   const limits = { limit: params.limit(request), maxBytes: params.max_bytes(request), areRecords }
   if (channel === undefined) {
     if (state !== 'waiting') return { messages: [], complete: true }
-    const parts = topic.partsOldestFirst
+    const parts = topic.listedParts
     return nsqd.slicer.run(peekAll(parts, limits, ({ log }, rest) => peekTopic(log, rest)))
   }
   const clientOf = (owner: number): string | undefined => clientName(nsqd, owner)
@@ -79,7 +79,7 @@ async function peekMessages(nsqd: HttpHost, request: HttpRequest): Promise<Peeke
   return nsqd.slicer.run(peekAll(channels, limits, peek))
 }
 
-/** Peeks at each source in turn until the limit is reached. Callers put adopted ones first, since their messages are older. */
+/** Peeks at each source in turn until the limit is reached. */
 function* peekAll<T>(
   all: readonly T[],
   limits: PeekLimits,

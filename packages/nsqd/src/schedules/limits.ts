@@ -11,7 +11,3 @@ export const MAX_REQUESTS = 100
 
 /** The schedules of one queue. Each takes about 130 bytes of memory. */
 export const MAX_QUEUE_SCHEDULES = 2_000_000
-
-/** Why the schedules in an adopted log neither run nor change. */
-export const ADOPTED_SCHEDULES =
-  'they were on a node that has failed, and wait until they have moved to the leader of their queue'

@@ -80,10 +80,11 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
   }
 
   /**
-   * A run must not create a deleted partitioned topic again. Its message would stay outside the
-   * partitions that the topic gets later, where newer messages of its key could overtake it.
+   * While a node of 0.9.0 runs, a run must not create a deleted partitioned topic again. Its message
+   * could stay outside the partitions that the topic gets later, where newer messages of its key could overtake it.
    */
   function checkNotDeleted(name: TopicName): void {
+    if (coordinator.homes.hasOlderPeers === false) return
     const entry = catalog.get(name)
     if (entry === undefined || entry.partitionCount === 0) return
     if (entry.created !== undefined || broker.find(name) !== undefined) return

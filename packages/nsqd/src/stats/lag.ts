@@ -91,11 +91,11 @@ export class Lags {
 }
 
 /**
- * The depth of a local channel or topic includes its adopted counterparts, but the age of their oldest message must be
+ * The depth of a local channel or topic includes the partitions here, but the age of their oldest message must be
  * merged in.
  */
-function withOldestOf(lag: Lag, adopted: readonly Lag[]): Lag {
-  const known = [lag, ...adopted].flatMap(({ oldestMs }) => oldestMs ?? [])
+function withOldestOf(lag: Lag, others: readonly Lag[]): Lag {
+  const known = [lag, ...others].flatMap(({ oldestMs }) => oldestMs ?? [])
   return { ...lag, oldestMs: known.length === 0 ? undefined : Math.max(...known) }
 }
 

@@ -9,7 +9,7 @@ import type { VolumeSpace } from './volume-space.ts'
 const MEASURE_SHARE = 1 / 16
 
 /**
- * The files of shards and adopted streams. A restore writes until the disk is full, so on a disk that is shared with a NATS
+ * The files of shards and restored streams. A restore writes until the disk is full, so on a disk that is shared with a NATS
  * server, it is full for them while half of that server's reserve is left.
  */
 export class ReplicaFiles extends NodeFiles {

@@ -92,16 +92,21 @@ test('dead letters come with their topic, and newer ones are kept', async () => 
   assert.deepEqual(await deadIn(target), [1, 2])
 })
 
-test("an unpartitioned topic gets its settings and channels, and none of the backup's deletions", async () => {
+async function startReleased(cluster: SimulatedCluster): Promise<void> {
+  for (let i = 0; i < 3; i++) cluster.add(undefined, undefined, { isReleased: true })
+  await cluster.timeline.pass(5_000)
+}
+
+test("on nodes of 0.9.0, an unpartitioned topic gets its settings and channels, and none of the backup's deletions", async () => {
   const cluster = emptyCluster(2)
-  await startNodes(cluster)
+  await startReleased(cluster)
   await cluster.change({ kind: 'delete' })
   await cluster.change({ kind: 'set', values: { max_attempts: 5, ttl: '1h' } })
   await cluster.change({ kind: 'create', channel: 'audit' as ChannelName })
   const { file } = await backUp(cluster)
 
   const target = emptyCluster()
-  await startNodes(target)
+  await startReleased(target)
   await target.change({ kind: 'set', values: { max_attempts: 9 } })
   await publish(target, range(0, 4))
   assert.deepEqual((await restore(target, file)).otherTopics, [TOPIC])

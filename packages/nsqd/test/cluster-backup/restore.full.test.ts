@@ -54,21 +54,21 @@ test('a restored cluster keeps order, deduplicates retries and reuses no message
   }
 })
 
-test('a restore wins over an earlier deletion, keeps what was published since, and is safe to repeat', async () => {
+test('a restore wins over an earlier deletion, discards what was published since only on request, and is safe to repeat', async () => {
   const { cluster, file } = await backedUp()
   await cluster.change({ kind: 'empty', channel: CHANNEL })
   await cluster.change({ kind: 'delete' })
   await cluster.timeline.pass(4_000)
-  // A producer recreates the topic, without partitions.
+  // A producer recreates the topic.
   await publish(cluster, [100])
-  assert.deepEqual((await restore(cluster, file)).notes, [])
+  await assert.rejects(restore(cluster, file), /the cluster already has invoices/)
+  const { notes } = await restore(cluster, file, { replaces: true })
+  assert.match(notes.join(), /discarded the current messages of topic invoices \(1 unfinished/)
   await publish(cluster, range(15, 25))
   for (const replaces of [false, true]) {
     assert.match((await restore(cluster, file, { replaces })).notes.join(), /already restored/)
   }
-  const { ids } = await consume(cluster)
-  assert.ok(ids.includes(100))
-  assertDelivered({ ids: ids.filter((id) => id !== 100) }, range(5, 25))
+  assertDelivered(await consume(cluster), range(5, 25))
 
   // A later deletion applies, and can be undone again.
   await cluster.change({ kind: 'delete' })

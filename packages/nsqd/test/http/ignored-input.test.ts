@@ -4,7 +4,6 @@ import { test, type TestContext } from 'node:test'
 import { call } from '../support/http.ts'
 import { runNsqd } from '../support/nsqd.ts'
 
-const ID = '0'.repeat(16)
 /** The options of the libraries' adds and publishes that are no parameters of `/pub`, and some of other queues. */
 const JOB_OPTIONS =
   `replace reuse_id reuseId ReuseID at At name attempts retry max_run_time maxRunTime headers children
@@ -76,7 +75,6 @@ test('a parameter that a route would not honour is refused, and changes nothing'
     INVALID_ARG_ANSWER: ['POST /pub?topic=t&answer=json'],
     INVALID_ARG_DURABLE: ['POST /pub?topic=t&durable=please'],
     INVALID_ARG_CLUSTER: ['POST /topic/empty?topic=t&dry_run=true&cluster=maybe'],
-    INVALID_ARG_EXCEPT: [`POST /channel/create?topic=t&channel=c&except=${ID}-${ID}`],
   }
   for (const [code, requests] of Object.entries(cases)) {
     for (const request of requests) {

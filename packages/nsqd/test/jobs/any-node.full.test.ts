@@ -6,7 +6,6 @@ import { test } from 'node:test'
 import { SEED } from '@tsq/testing'
 
 import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
-import { partitionWithoutMoving } from '../cluster/simulation/earlier/without-moving.ts'
 import type { SimulatedNode } from '../cluster/simulation/node.ts'
 import { SimulatedApi } from '../support/simulated-api.ts'
 
@@ -39,7 +38,7 @@ interface Cluster {
   until(what: string, holds: () => Promise<boolean>, stepMs?: number): Promise<void>
 }
 
-/** Three nodes with the partitioned topic `parts` and the topic `plain`. */
+/** Three nodes with the topic `parts` of six partitions and the topic `plain` of one. */
 async function start(): Promise<Cluster> {
   const simulated = new SimulatedCluster(SEED)
   const { timeline } = simulated
@@ -59,12 +58,18 @@ async function start(): Promise<Cluster> {
   }
   for (const [topic, settings] of Object.entries({
     parts: { ...TRACKED, partitions: 6 },
-    plain: { ...TRACKED, partitions: 0 },
+    plain: TRACKED,
   }))
     await clientOf(cluster, topic)('PUT /channel/declare?channel=c', { settings })
   await timeline.pass(30_000)
   assert.ok(nodes.every(({ process }) => process.coordinator.shards.led.size > 0))
   return cluster
+}
+
+/** The node that leads a topic's first partition, and another one. */
+function leaderFirst({ nodes }: Cluster, topic: string): [Node, Node] {
+  const leader = nodes.find(({ process }) => process.broker.find(topic)!.parts.length > 1)!
+  return [leader, nodes.find((node) => node !== leader)!]
 }
 
 async function send(node: Node, line: string, body?: object): Promise<Reply> {
@@ -188,11 +193,21 @@ test('a node changes a channel that only another node has', async () => {
 
 test('a dead node makes answers fail until others serve what it had', async () => {
   const cluster = await start()
-  const [asked, , dead] = cluster.nodes as [Node, unknown, Node]
+  const [dead, asked] = leaderFirst(cluster, 'plain')
   const ids = IDS.map((id) => `later-${id}`)
   for (const id of ids) await publish(asked, `topic=parts&id=${id}&defer=30m`)
-  await publish(dead, 'topic=plain&id=stranded&defer=30m')
+  await publish(dead, 'topic=plain&id=waiting&defer=30m')
   dead.process.kill()
+  for (const line of [
+    'GET /message?publish_id=waiting',
+    'GET /channel/counts?channel=c',
+    'GET /channel/messages?channel=c',
+  ]) {
+    // The request may outlast the failover.
+    const reply = await send(asked, `${line}&topic=plain&cluster=true`)
+    if (reply.status !== 200) assert.equal(reply['message'], 'INCOMPLETE', line)
+    else assert.match(JSON.stringify(reply), /"deferred":1|"body_base64":"eA=="/, line)
+  }
   await cluster.until('the other nodes answer for all partitions', async () => {
     const counts = await send(asked, 'GET /channel/counts?topic=parts&channel=c&cluster=true')
     const found: Reply[] = []
@@ -207,25 +222,10 @@ test('a dead node makes answers fail until others serve what it had', async () =
     (await send(asked, 'GET /message?topic=parts&publish_id=no&cluster=true')).status,
     404,
   )
-  // No node has adopted its unpartitioned backlog yet.
-  for (const line of [
-    'GET /message?publish_id=stranded',
-    'POST /message/cancel?publish_id=stranded',
-    'POST /message/promote?publish_id=stranded',
-    'GET /stats?format=json',
-    ...['peek', 'channel/counts', 'channel/messages', 'channel/keys', 'dead/list'].map(
-      (path) => `GET /${path}?channel=c`,
-    ),
-    ...['dead/return', 'dead/drop'].map((path) => `POST /${path}?channel=c`),
-  ]) {
-    const { message, detail } = await send(asked, `${line}&topic=plain&cluster=true`)
-    assert.equal(message, 'INCOMPLETE', line)
-    assert.match(String(detail), /the messages of \S+ were not reached/)
-  }
-  await cluster.until('its backlog is adopted', async () => {
+  await cluster.until('its topic has another leader', async () => {
     const { status } = await send(
       asked,
-      'POST /message/cancel?topic=plain&publish_id=stranded&cluster=true',
+      'POST /message/cancel?topic=plain&publish_id=waiting&cluster=true',
     )
     assert.notEqual(status, 404)
     return status === 200
@@ -256,21 +256,14 @@ test('a count is right or fails while a node hands its partitions over', async (
   assert.ok([...statuses].every((status) => status === 200 || status === 503))
 })
 
-test('an unpartitioned topic cannot be emptied for the cluster, and loses nothing', async () => {
-  const { nodes } = await start()
-  const [asked] = nodes as [Node]
-  for (const node of nodes) await publish(node, 'topic=plain&id=a')
+test('any node empties a topic with one partition', async () => {
+  const cluster = await start()
+  const [, asked] = leaderFirst(cluster, 'plain')
+  for (const [i, node] of cluster.nodes.entries()) await publish(node, `topic=plain&id=${i}`)
   const query = 'topic=plain&channel=c&cluster=true'
-  for (const target of [
-    `/channel/empty?${query}`,
-    `/channel/empty?${query}&dry_run=true`,
-    '/topic/empty?topic=plain&cluster=true',
-  ]) {
-    const { status, message, detail } = await send(asked, `POST ${target}`)
-    assert.deepEqual([status, message], [400, 'UNSUPPORTED_ARG'], target)
-    assert.match(String(detail), /Send the request without it to each node/)
-  }
-  assert.equal((await send(asked, `GET /channel/counts?${query}`))['waiting'], 3)
+  assert.equal((await send(asked, `POST /channel/empty?${query}&dry_run=true`)).messages, 3)
+  assert.equal((await asked.request('POST', `/channel/empty?${query}`)).status, 200)
+  assert.equal((await send(asked, `GET /channel/counts?${query}`))['waiting'], 0)
 })
 
 test('a dry run counts all partitions, unless Admin asks each node for its share', async () => {
@@ -284,30 +277,20 @@ test('a dry run counts all partitions, unless Admin asks each node for its share
   assert.equal(share['scope'], 'node')
 })
 
-test('a default does not partition a topic whose messages have ids on another node', async () => {
-  const { nodes } = await start()
-  await send(nodes[0]!, 'PUT /topic/settings?topic=used', { dedupe_by: 'id', partitions: 0 })
-  await publish(nodes[0]!, 'topic=used&id=a')
-  for (const [topic, isPartitioned] of Object.entries({ used: false, unused: true })) {
-    const line = `PUT /channel/declare?topic=${topic}&channel=c&queue=true&cluster=true`
-    assert.equal((await send(nodes[1]!, line, {})).status, 200)
-    assert.equal(nodes[1]!.process.broker.find(topic)!.settings.isPartitioned, isPartitioned)
-  }
-})
-
-test('a silent node leaves a change in doubt, and is missed for its messages from before the partitions', async () => {
+test('a silent leader makes a change fail, and no message seems to be missing', async () => {
   const cluster = await start()
-  const [asked, silent] = cluster.nodes as [Node, Node]
-  await publish(silent, 'topic=plain&id=early')
-  await partitionWithoutMoving(cluster.simulated, 2, 'plain')
+  const [silent, asked] = leaderFirst(cluster, 'plain')
+  await publish(silent, 'topic=plain&id=early&defer=30m')
   silent.process.clock.pauseFor(Infinity)
   const query = 'topic=plain&publish_id=early&cluster=true'
-  assert.equal((await send(asked, `POST /message/promote?${query}`))['message'], 'NOT_REPLICATED')
-  await cluster.until('its backlog is adopted', async () => {
+  assert.equal((await send(asked, `POST /message/promote?${query}`))['message'], 'INCOMPLETE')
+  await cluster.until('the topic has another leader', async () => {
     const { status, message } = await send(asked, `GET /message?${query}`)
     if (status !== 200) assert.equal(message, 'INCOMPLETE')
     return status === 200
   })
+  const counts = await send(asked, 'GET /channel/counts?topic=plain&channel=c&cluster=true')
+  assert.equal(counts['deferred'], 1)
 })
 
 test('a peek lists the deferred messages that are due next, as one node does', async () => {

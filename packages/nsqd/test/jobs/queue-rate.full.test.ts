@@ -70,26 +70,12 @@ for (const partitions of [6, 0]) {
       const consumers = nodes.map((node) => consumerOn(node, { ready: 20, finishes: true }))
       await timeline.pass(10_000)
       assert.equal(consumers.flatMap(({ received }) => received).length, 10)
-      for (const { broker } of nodes) {
+      const leaders = nodes.filter(({ broker }) => broker.find(TOPIC)!.parts.length > 1)
+      assert.ok(leaders.length > 0)
+      for (const { broker } of leaders) {
         const { rateWaitMs } = broker.find(TOPIC)!.channels.get(CHANNEL)!.throttle
         assert.ok(rateWaitMs > 3_580_000 && rateWaitMs < 3_600_000, `${rateWaitMs}`)
       }
     }
   })
 }
-
-test('a node applies a rate that only it has, whichever node counts for the cluster', async () => {
-  for (const limited of [0, 1, 2]) {
-    const cluster = await SimulatedCluster.start(SEED)
-    const { timeline, nodes } = cluster
-    const node = nodes[limited]!
-    const declaration = new Declaration(node, TOPIC as TopicName, CHANNEL)
-    await timeline.wait(declaration.applySettings({ settings: REQUIRED, defaults: {} }))
-    await timeline.pass(2_000)
-    node.broker.find(TOPIC)!.changeSettings({ rate: '3/h' }, CHANNEL)
-    for (let id = 0; id < 10; id++) assert.ok(await publishTo(cluster, node, { id, key: id }))
-    const { received } = consumerOn(node, { ready: 20, finishes: true })
-    await timeline.pass(10_000)
-    assert.equal(received.length, 3, `node ${limited}`)
-  }
-})

@@ -7,6 +7,7 @@ import { test } from 'node:test'
 
 import { TcpServer } from '../../src/tcp/tcp-server.ts'
 import { send } from '../cluster/operator.ts'
+import { TOPIC } from '../cluster/simulation/clients.ts'
 import { clusterWith, leaderOf, publishTo } from '../cluster/support.ts'
 
 test('refused connections get one log line a minute', async (t) => {
@@ -43,6 +44,8 @@ test('a change of the partition count pauses publishes for up to 5 s by default'
   // Nothing consumes this message, so the change waits until its limit.
   assert.ok(await publishTo(cluster, leader, { id: 0, key: 0 }))
   void send(leader, '/topic/settings', { settings: { partitions: 2 } })
+  const isPaused = () => leader.coordinator.catalog.get(TOPIC)!.layout!.resize !== undefined
+  assert.ok(await cluster.timeline.until(isPaused, 30_000, 1))
   const endMs = cluster.timeline.now + 5_000
   await cluster.timeline.pass(4_700)
   assert.equal(await publishTo(cluster, leader, { id: 1, key: 0 }), false)

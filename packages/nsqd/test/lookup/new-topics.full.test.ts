@@ -12,7 +12,10 @@ import { TOPIC } from '../cluster/simulation/clients.ts'
 import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
 
 async function withoutLookupd(options: Partial<NewTopicsOptions> = {}) {
-  const cluster = await SimulatedCluster.start(1, 1)
+  const cluster = new SimulatedCluster(1)
+  // The channels of a replicated topic come from the catalog, once it has its partition.
+  cluster.add(undefined, undefined, { replicatedTopics: TOPIC })
+  await cluster.timeline.until(() => cluster.listening.length === 1, 10_000)
   const { broker, clock } = cluster.listening[0]!
   const { signal } = new AbortController()
   const newTopics = new NewTopics({

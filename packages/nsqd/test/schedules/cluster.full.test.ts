@@ -142,31 +142,28 @@ test('deleting the topic deletes its scheduled messages', async () => {
   await timeline.pass(12_000)
   await timeline.wait(schedules.delete(JOB))
   await timeline.pass(1_000)
-  assert.ok(leaderOf(cluster)!.broker.find('ticks')!.stats().depth > 10)
-  leaderOf(cluster)!.broker.delete('ticks')
+  const depths = () =>
+    cluster.nodes.flatMap(({ broker }) => broker.find('ticks')?.stats().depth ?? [])
+  assert.ok(Math.max(...depths()) > 10)
+  await cluster.change({ kind: 'delete' }, 'ticks')
   await timeline.pass(3_000)
-  assert.equal(leaderOf(cluster)!.broker.find('ticks'), undefined)
+  assert.deepEqual(depths(), [])
 })
 
-test('a schedule waits for a deleted partitioned topic, but creates any other again', async () => {
+test('a schedule creates a deleted topic again, with one partition', async () => {
   const cluster = await startWithSchedules(SEED)
   const { timeline, nodes } = cluster
-  const values = { partitions: 3, order_by: 'json:/key' }
-  const exists = (): boolean => nodes.some(({ broker }) => broker.find('ticks') !== undefined)
   await timeline.wait(schedulesOf(nodes[0]!).set(JOB, GIVEN))
-  await cluster.change({ kind: 'create' }, 'ticks')
-  await cluster.change({ kind: 'delete' }, 'ticks')
-  await timeline.pass(10_000)
-  assert.ok(exists())
-  await cluster.change({ kind: 'set', values }, 'ticks')
-  await timeline.pass(5_000)
-  await cluster.change({ kind: 'delete' }, 'ticks')
-  await timeline.pass(10_000)
-  assert.ok(!exists())
-  await cluster.change({ kind: 'set', values }, 'ticks')
+  for (const values of [{}, { partitions: 3 }]) {
+    await cluster.change({ kind: 'set', values }, 'ticks')
+    await timeline.pass(5_000)
+    await cluster.change({ kind: 'delete' }, 'ticks')
+    await timeline.pass(10_000)
+    assert.equal(nodes[0]!.coordinator.catalog.get('ticks')!.layout?.partitions.length, 1)
+  }
   const ids = collect(cluster, 'ticks')
   await timeline.pass(15_000)
-  assertEachOnce(ids, 23)
+  assertEachOnce(ids, 20)
 })
 
 test('the messages of a deleted schedule are delivered after a restart of every node', async () => {

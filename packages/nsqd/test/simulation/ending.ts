@@ -8,8 +8,8 @@ import { KILLED } from './system/machine.ts'
 import { MAX_DELAY_MS } from './system/settings.ts'
 import type { Simulation } from './system/simulation.ts'
 
-/** Long enough for another node to adopt a dead node's backlog. */
-const ADOPTED_MS = 60_000
+/** Longer than any process stays down. */
+const RESTARTED_MS = 31_000
 const READY_COUNT = 2_500
 /** How long each round of consuming lasts. */
 const ROUND_MS = 5_000
@@ -48,17 +48,11 @@ async function repairFaults(sim: Simulation): Promise<void> {
     machine.process?.disk.dieAfter(Infinity, 0)
     // A node that is down must survive its next start.
     machine.crash = KILLED
-    if (machine.link !== undefined) machine.link.isCut = false
   }
-  if (sim.replicaStreams !== undefined) {
-    sim.replicaStreams.isAway = false
-    sim.replicaStreams.leaderless.clear()
-    sim.replicaStreams.lossRate = 0
-  }
-  await sim.advance(sim.replicaStreams === undefined ? 31_000 : ADOPTED_MS)
+  await sim.advance(RESTARTED_MS)
 }
 
-/** Creates a consumer for each channel of the topics that have none yet, on every node. */
+/** Creates a consumer for each channel of the topics that have none yet. */
 async function consumeAll(sim: Simulation, served: Set<string>): Promise<Client[]> {
   const consumers: Client[] = []
   for (const { nodeId, process } of sim.machines) {

@@ -13,11 +13,11 @@ export async function problemOf(scenario: Scenario): Promise<string | undefined>
   const { violation, log } = await shortest(scenario, outcome)
   const lines = log.map(({ atMs, text }) => `  ${(atMs / 1_000).toFixed(3).padStart(9)} s  ${text}`)
   const { seed, settings } = scenario
-  const { nodes, options } = settings
+  const { options } = settings
   return [
     `seed ${seed}: invariant violated: ${violation!.invariant}`,
     `  ${violation!.detail}`,
-    `the shortest scenario, on ${nodes === 1 ? 'one node' : `${nodes} nodes`} with --ack-after=${options.ackAfter}:`,
+    `the shortest scenario, with --ack-after=${options.ackAfter}:`,
     ...lines,
     `reproduce with: ${COMMAND} ${seed}`,
   ].join('\n')

@@ -1,10 +1,8 @@
 import { Random } from '@tsq/testing'
 
 import { CLIENT_OPERATIONS } from './steps/clients.ts'
-import { CLUSTER_FAULTS } from './steps/cluster.ts'
 import { DEAD_LETTER_OPERATIONS } from './steps/dead-letters.ts'
 import { FAULTS } from './steps/faults.ts'
-import { MAINTENANCE } from './steps/maintenance.ts'
 import { OPERATOR_OPERATIONS } from './steps/operators.ts'
 import type { Operations } from './steps/operation.ts'
 import { SYNC_OPERATIONS } from './steps/syncs.ts'
@@ -15,8 +13,6 @@ export const OPERATIONS: Operations = {
   ...OPERATOR_OPERATIONS,
   ...DEAD_LETTER_OPERATIONS,
   ...FAULTS,
-  ...CLUSTER_FAULTS,
-  ...MAINTENANCE,
   ...SYNC_OPERATIONS,
 }
 

@@ -32,8 +32,7 @@ test('a seed produces the same scenario and result each time', async () => {
 test('a broken durability guarantee is detected and shrunk to a short scenario', async () => {
   let problem: string | undefined
   for (let seed = 1; problem === undefined && seed <= MAX_SEARCHED_SEEDS; seed++) {
-    const scenario = scenarioOf(seed)
-    if (scenario.settings.nodes === 1) problem = await problemOf(acknowledgingEarly(scenario))
+    problem = await problemOf(acknowledgingEarly(scenarioOf(seed)))
   }
   assert.match(problem!, /^seed \d+: invariant violated: /)
   const steps = problem!.match(/^ +\d+\.\d{3} s {2}.+$/gm)!

@@ -130,7 +130,7 @@ export class UnsavedResponses implements Dispatchable {
   /**
    * Called when a message is settled because its dead letter is stored. The settlement needs
    * another save. A restart would settle the message again without one (`dead/recovery.ts`), but a
-   * node that adopts the log would not.
+   * node that restores the log would not.
    */
   deadLetterStored(sequence: number): void {
     if (!this.#deadLetters.delete(sequence)) return

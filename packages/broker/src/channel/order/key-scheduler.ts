@@ -15,7 +15,6 @@ import type { DueOrder } from './due-order.ts'
 import { Indexer, type IndexerContext } from './indexer.ts'
 import { KeyIndex } from './index/key-index.ts'
 import { lanePolicyOf } from './index/key-reader.ts'
-import type { KeyHash } from './index/key-records.ts'
 import { KeyedFrames } from './keyed-frames.ts'
 import { Lookahead } from './lookahead.ts'
 
@@ -37,14 +36,9 @@ export class KeyScheduler implements Order {
   readonly frames: KeyedFrames
   readonly lookahead: Lookahead
   readonly seed: number
-  /** Whether an ordering key must wait for messages in another log. Call {@link unblock} when that may have changed. */
-  isBlocked: ((key: KeyHash) => boolean) | undefined
-  /** Called when the index has forgotten all keys. */
-  onCleared: (() => void) | undefined
   readonly #indexer: Indexer
   readonly #state: ChannelState
   readonly #context: SchedulerContext
-  readonly #hash = new Int32Array(3)
   /** Undefined unless the topic has a retired partition. */
   #shared: SharedKeys | undefined
   /** Where the work of {@link unblockAll} and {@link setPolicy} continues; Infinity if it is done. */
@@ -136,14 +130,12 @@ export class KeyScheduler implements Order {
    * them with those of another log. Otherwise a message is indexed only if it has to wait, or if `Lookahead` says so.
    */
   #indexesAll(): boolean {
-    const { fairKey, usage, onKeyDone, entries } = this.index
+    const { fairKey, usage, entries } = this.index
     return (
       fairKey !== undefined ||
       entries.hasPriority ||
       usage !== undefined ||
-      this.#shared?.mustAsk === true ||
-      this.isBlocked !== undefined ||
-      onKeyDone !== undefined
+      this.#shared?.mustAsk === true
     )
   }
 
@@ -245,14 +237,8 @@ export class KeyScheduler implements Order {
 
   /** The message whose turn it is; 0 if that one had to be set aside. Requires a {@link readyCount}. */
   next(): number {
-    const { index } = this
-    const sequence = index.lanes.next()
-    if (this.#shared?.admits(sequence) === false) return 0
-    if (this.isBlocked === undefined) return sequence
-    const key = index.orderKeyOf(sequence)
-    if (key === 0 || !this.isBlocked(index.keys.records.hashOf(key, this.#hash))) return sequence
-    index.block(sequence)
-    return 0
+    const sequence = this.index.lanes.next()
+    return this.#shared?.admits(sequence) === false ? 0 : sequence
   }
 
   #reweigh(): void {
@@ -286,7 +272,6 @@ export class KeyScheduler implements Order {
     this.#indexer.restart()
     if (this.index.entries.hasPriority) this.#ranksUntil = Infinity
     this.frames.release()
-    this.onCleared?.()
   }
 
   /** Frees memory allocated for a burst. */
@@ -333,25 +318,11 @@ export class KeyScheduler implements Order {
     return this.#indexer.dueOrder
   }
 
-  /** Whether a message with this ordering key is unsettled. Covers only indexed messages. */
-  has(key: KeyHash): boolean {
-    return this.index.has(key)
-  }
-
-  /** Whether {@link has} may be true for some key. A deferred publish has no key until it is due. */
+  /** Whether some ordering key may have an unsettled message. A deferred publish has no key until it is due. */
   get mayHaveKeys(): boolean {
     const { window, held } = this.#state
     const hasUnindexed = !this.isIndexed && window.unsettled + held.count > 0
     return this.index.mayHaveKeys || hasUnindexed
-  }
-
-  /** Lets the first message of a key try again. */
-  unblock(key: KeyHash): void {
-    const { keys } = this.index
-    const id = keys.records.find(key)
-    if (id === 0) return
-    this.index.unblock(keys.firstOf(id))
-    this.#state.wakeups.requestTurn()
   }
 
   unblockAll(): void {

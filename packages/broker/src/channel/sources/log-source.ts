@@ -63,9 +63,6 @@ export class LogSource {
     offset: number,
     response: AnyResponse,
   ): AnyOutcome {
-    // An adopted log that is frozen has turned its plain deliveries into leases, and another source has their responses.
-    if (this.log.leasedCount > 0 && !this.log.leases.isServed && this.log.traits.precedesOwn)
-      return response.verb.endsWith('lease') ? 'elsewhere' : 'not in flight'
     return this.log.respond(by && this.proxyOf(by), source, offset, response)
   }
 }

@@ -4,7 +4,6 @@ import { assert } from '../../base/assert.ts'
 import type { ChannelLog } from '../channel-log.ts'
 import { type Subscriber, totalInFlight } from '../consumers/subscriber.ts'
 import type { AnyOutcome, AnyResponse } from '../responses/verbs.ts'
-import { AdoptedFirst } from './adopted-first.ts'
 import { LogSource } from './log-source.ts'
 import { type RemoteSource, respondRemotely } from './remote.ts'
 
@@ -35,8 +34,8 @@ export class Sources {
    * starve the others.
    */
   readonly #order: Source[]
-  /** Undefined until the channel gets a second log. */
-  #adoptedFirst: AdoptedFirst | undefined
+  /** Whether the channel has ever had a second log. */
+  #isLinked = false
 
   /** @param subscribers the channel's own list, which the channel keeps up to date. */
   constructor(own: ChannelLog, subscribers: readonly Subscriber[]) {
@@ -51,7 +50,7 @@ export class Sources {
   /** Part of `Channel.addLog`, which must have applied the channel's settings to the log. */
   addLog(log: ChannelLog): void {
     const source = new LogSource(log, this.#subscribers, true)
-    this.#adoptedFirst ??= new AdoptedFirst(this.logs[0]!)
+    this.#isLinked = true
     this.#add(source)
     this.#setLocal([...this.#local, source])
     for (const subscriber of this.#subscribers) source.subscribe(subscriber)
@@ -95,12 +94,11 @@ export class Sources {
   }
 
   /**
-   * Connects the logs' key schedulers, so that `order_by` and `max_per_key` apply across all logs.
+   * Connects the logs' key schedulers, so that `max_per_key` applies across all logs.
    * Call this after a change of settings, which may have replaced the schedulers.
    */
   linkKeys(): void {
-    if (this.#adoptedFirst === undefined) return
-    this.#adoptedFirst.link(this.logs.filter(({ traits }) => traits.precedesOwn))
+    if (!this.#isLinked) return
     const fair = this.#order.filter(isLocal).filter(({ log }) => log.settings.fairBy !== 'off')
     const lanes = fair.map(({ log }) => log.scheduler!.index.lanes)
     for (const [i, source] of fair.entries()) {
@@ -151,7 +149,6 @@ export class Sources {
         if (hasDelivered) this.#moveToEnd(source)
       }
     }
-    this.#adoptedFirst?.update()
   }
 
   #moveToFront(source: Source): void {

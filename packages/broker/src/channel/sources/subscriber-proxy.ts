@@ -3,7 +3,7 @@ import { ANYWHERE, type Locality } from '../delivery/locality.ts'
 import { type LeaseHolder, type Subscriber, totalInFlight } from '../consumers/subscriber.ts'
 
 /**
- * Represents a subscriber in an adopted log or a partition. It keeps its own in-flight count, which also uses up the subscriber's
+ * Represents a subscriber in a partition. It keeps its own in-flight count, which also uses up the subscriber's
  * capacity.
  */
 export class SubscriberProxy implements Subscriber {

@@ -49,8 +49,8 @@ export class AppliedSettings {
     this.dedupeBy = dedupeBy
     part.reusedIds = hasIds ? new ReusedIds(part, this.#host, dedupeBy) : undefined
     if (!part.traits.appliesTopicSettings) {
-      // An adopted part takes no publishes, but must track ids so that its messages can still be
-      // found, cancelled and replaced.
+      // A restored log takes no publishes, but must still remove the messages that its last
+      // publishes have cancelled or replaced.
       if (values.trackIds || part.intake.deduplicates) part.intake.apply(values)
       return
     }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { adopt, otherNode } from '../../support/adoption.ts'
+import { addPartition, otherNode } from '../../support/partitions.ts'
 import { bodies } from '../../support/consumer.ts'
 import { deadLetters, MemoryBroker, withSettings } from '../../support/memory-broker.ts'
 
@@ -30,18 +30,18 @@ for (const settings of [{}, { order_by: 'key' }, { retry: '10ms..20ms' }]) {
 }
 
 for (const maxAttempts of [1, 2, 3, 5]) {
-  for (const variant of ['plain', 'ordered', 'adopted', 'restarted']) {
+  for (const variant of ['plain', 'ordered', 'partitioned', 'restarted']) {
     test(`only the message that crashes its worker is dead-lettered: max_attempts=${maxAttempts}, ${variant}`, async () => {
       const orderBy = variant === 'ordered' ? 'key' : 'off'
       let broker = withSettings({ max_attempts: maxAttempts, order_by: orderBy })
-      const other = variant === 'adopted' ? otherNode() : broker
+      const other = variant === 'partitioned' ? otherNode() : broker
       for (let i = 0; i < 200; i++) {
         const node = i % 20 === 3 ? other : broker
         node.channel('t', 'c')
         node.publish('t', String(i), 0, { '##key': `k${i % 40}` })
       }
       other.run()
-      if (other !== broker) adopt(broker, other)
+      if (other !== broker) addPartition(broker, other)
       const handled: number[] = []
       for (let run = 0; run < 30; run++) {
         const worker = broker.consume('c', { readyCount: 50 })

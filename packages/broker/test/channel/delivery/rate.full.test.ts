@@ -6,7 +6,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { Alarms } from '../../../src/time/alarms.ts'
 import { Rate } from '../../../src/channel/rate/rate.ts'
 import { ManualClock } from '../../../src/in-memory/manual-clock.ts'
-import { adopt, otherNode } from '../../support/adoption.ts'
+import { addPartition, otherNode } from '../../support/partitions.ts'
 import { bodies } from '../../support/consumer.ts'
 import { MemoryBroker, withSettings } from '../../support/memory-broker.ts'
 
@@ -74,14 +74,14 @@ test('a new rate applies immediately, also to waiting messages', () => {
   assert.equal(consumer.take().length, 9)
 })
 
-test('adopted messages share the rate', () => {
-  const dead = otherNode()
-  dead.c.setPaused(false)
-  dead.mpub(bodies(1, 50))
+test('the logs of a channel share the rate', () => {
+  const other = otherNode()
+  other.c.setPaused(false)
+  other.mpub(bodies(1, 50))
   const broker = new MemoryBroker({ topics: [{ match: '*', rate: 10 }] })
   const consumer = broker.consume()
   broker.mpub(bodies(51, 100))
-  adopt(broker, dead)
+  addPartition(broker, other)
   advanceWithLateAlarms(broker, 3_000)
   const count = consumer.take().length
   assert.ok(count >= 30 && count <= 32, String(count))
@@ -125,7 +125,7 @@ test('hold_until stops all logs, outlasts a restart, and is followed by the rate
   const other = otherNode()
   other.c.setPaused(false)
   other.mpub(bodies(3, 4))
-  adopt(broker, other)
+  addPartition(broker, other)
   const consumer = broker.consume()
   broker.advance(3_999)
   assert.equal(consumer.deliveries.length, 0)
@@ -155,7 +155,7 @@ test('after a hold, the postponed messages of any log go before every backlog', 
   const [broker, other] = [new MemoryBroker(), otherNode()]
   other.c.setPaused(false)
   other.mpub(bodies(1, 4))
-  adopt(broker, other)
+  addPartition(broker, other)
   postponeTwo(broker)
   const delivered = deliveredAfterHold(broker, () => broker.mpub(bodies(5, 8)))
   assert.deepEqual(delivered.slice(0, 2).toSorted(), bodies(1, 2))
@@ -167,7 +167,7 @@ test('a log that joins during a hold also puts its postponed messages first', ()
   other.mpub(bodies(1, 4))
   postponeTwo(other)
   other.pass(10_000) // for a checkpoint
-  const delivered = deliveredAfterHold(broker, () => adopt(broker, other))
+  const delivered = deliveredAfterHold(broker, () => addPartition(broker, other))
   assert.deepEqual(delivered.slice(0, 2).toSorted(), bodies(1, 2))
 })
 

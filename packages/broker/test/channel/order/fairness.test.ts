@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { largestKeys } from '../../../src/peek/largest-keys.ts'
 import { doAll } from '../../../src/base/steps.ts'
-import { adopt, otherNode } from '../../support/adoption.ts'
+import { addPartition, otherNode } from '../../support/partitions.ts'
 import type { Consumer, Delivery } from '../../support/consumer.ts'
 import { assertCountsAddUp, MemoryBroker } from '../../support/memory-broker.ts'
 
@@ -205,17 +205,17 @@ test('the largest keys are listed by name', () => {
 
 test('max_per_key and the list of keys cover all logs of a node, and each log gets turns', () => {
   const broker = fairBroker({ max_per_key: 1 })
-  const dead = otherNode()
-  dead.c.setPaused(false)
-  dead.mpub(['x1', 'x2', 'x3'].map((name) => JSON.stringify({ name, k: 'a' })))
+  const other = otherNode()
+  other.c.setPaused(false)
+  other.mpub(['x1', 'x2', 'x3'].map((name) => JSON.stringify({ name, k: 'a' })))
   publish(broker, 'a1 a2 a3')
   const consumer = broker.consume()
-  const adopted = adopt(broker, dead)
+  const shard = addPartition(broker, other)
   assert.equal(received(broker, consumer), 'a1')
   assert.deepEqual(doAll(largestKeys(broker.c, 10)), [{ key: 'a', waiting: 5, inFlight: 1 }])
   assert.equal(work(broker, consumer, 3).join(' '), 'a1 x1 a2')
   assert.equal(received(broker, consumer), 'x1 a2 x2')
-  void adopted.close()
+  void shard.close()
   assert.equal(received(broker, consumer), 'a3')
 })
 

@@ -5,7 +5,7 @@ import { withHeaders } from '@tsq/protocol'
 import { Random, SEED } from '@tsq/testing'
 
 import { Forecast } from '../../../src/channel/order/forecast.ts'
-import { adopt, otherNode } from '../../support/adoption.ts'
+import { addPartition, otherNode } from '../../support/partitions.ts'
 import { assertCountsAddUp, MemoryBroker } from '../../support/memory-broker.ts'
 import { body, checkpoint, deliveryOf, drain, finish, kill, received } from './keyed-broker.ts'
 
@@ -106,7 +106,7 @@ test("priorities hold across a node's logs", () => {
   other.c.setPaused(false)
   publish(other, '1:-1 2:-1 3:-1 4:2')
   publish(broker, '5 6 7:3')
-  adopt(broker, other)
+  addPartition(broker, other)
   broker.advance(1)
   assert.equal(drain(broker), '1 2 3 5 6 4 7')
 })

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { adopt, otherNode } from '../../support/adoption.ts'
+import { addPartition, otherNode } from '../../support/partitions.ts'
 import { withSettings } from '../../support/memory-broker.ts'
 
 test('a channel with priorities and several logs can be deleted while it waits for its turn', () => {
-  const failed = otherNode()
-  failed.channel('t', 'c')
-  failed.pub('adopted')
+  const other = otherNode()
+  other.channel('t', 'c')
+  other.pub('other')
   const broker = withSettings({ priorities: 'yes' })
   const consumer = broker.consume('c', { readyCount: 0 })
-  adopt(broker, failed)
+  addPartition(broker, other)
   broker.pub('own')
   consumer.setReady(2)
   broker.t.deleteChannel(broker.c.name)

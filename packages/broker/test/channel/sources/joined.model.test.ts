@@ -1,5 +1,5 @@
 import { test } from 'node:test'
 
-import { checkAdoptions } from './joined.model.ts'
+import { checkJoinedLogs } from './joined.model.ts'
 
-test('adoptions follow the model in a few scenarios', () => checkAdoptions(20))
+test('the logs of a channel follow the model in a few scenarios', () => checkJoinedLogs(20))

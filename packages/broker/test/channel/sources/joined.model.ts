@@ -1,12 +1,13 @@
-// Nodes fail at random times and are adopted by a survivor, whose consumers respond at random.
+// Partitions join and leave a topic at random times, while its consumers respond at random.
 
 import assert from 'node:assert/strict'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import type { RestoredTopics } from '../../../src/mounts/restored-topics.ts'
+import type { ShardTopics } from '../../../src/mounts/shard-topics.ts'
+import type { TopicPart } from '../../../src/topic/part.ts'
 import type { Lender } from '../../../src/log/memory/chunk.ts'
-import { adopt, adoptAgain, otherNode } from '../../support/adoption.ts'
+import { addPartition, openShard, otherNode } from '../../support/partitions.ts'
 import { Consumer } from '../../support/consumer.ts'
 import { MemoryBroker } from '../../support/memory-broker.ts'
 
@@ -73,7 +74,7 @@ class ModelConsumer extends Consumer {
 class Harness {
   readonly own = new MemoryBroker({ maxBytesPerFile: 1_024 })
   readonly channels = new Map<string, ModelChannel>()
-  readonly adopted = new Map<number, RestoredTopics>()
+  readonly shards = new Map<number, ShardTopics>()
   consumers: ModelConsumer[] = []
   #published = 0
 
@@ -103,26 +104,26 @@ class Harness {
     }
   }
 
-  /** Runs another node with these channels, and crashes it. */
-  adopt(names: readonly string[], count: number, finished: number): void {
-    const nodeId = 8 + this.adopted.size
-    if (this.adopted.size === MAX_NODES) return
-    const dead = otherNode(nodeId)
-    for (const name of names) dead.channel('t', name)
+  /** Lets another node write a log with these channels, and serves that as a partition. */
+  addPartition(names: readonly string[], count: number, finished: number): void {
+    const nodeId = 8 + this.shards.size
+    if (this.shards.size === MAX_NODES) return
+    const other = otherNode(nodeId)
+    for (const name of names) other.channel('t', name)
     const bodies = this.#bodies(`node ${nodeId}`, count)
-    dead.mpub(bodies)
+    other.mpub(bodies)
     const settled = new Set<string>()
     if (names.length > 0) {
-      const consumer = dead.consume(names[0], { readyCount: finished * 2 })
-      dead.run()
+      const consumer = other.consume(names[0], { readyCount: finished * 2 })
+      other.run()
       for (const delivery of consumer.take().slice(0, finished)) {
         consumer.finish(delivery)
         settled.add(delivery.body)
       }
     }
     // Its checkpoints are written.
-    dead.advance(2_000)
-    this.adopted.set(nodeId, adopt(this.own, dead))
+    other.advance(2_000)
+    this.shards.set(nodeId, addPartition(this.own, other))
     for (const name of names) this.ensureChannel(name)
     for (const [name, model] of this.channels) {
       if (names.length > 0 && !names.includes(name)) continue
@@ -130,12 +131,12 @@ class Harness {
     }
   }
 
-  /** Detaches an adoption and serves it again. */
+  /** Closes a partition and serves it again. */
   async reopen(nodeId: number): Promise<void> {
-    const adopted = this.adopted.get(nodeId)
-    if (adopted === undefined) return
-    await adopted.close()
-    this.adopted.set(nodeId, adoptAgain(this.own, nodeId))
+    const shard = this.shards.get(nodeId)
+    if (shard === undefined) return
+    await shard.close()
+    this.shards.set(nodeId, openShard(this.own, nodeId))
     for (const { pending } of this.channels.values()) {
       for (const [body, message] of pending) {
         if (body.startsWith(`node ${nodeId}`)) message.holder = undefined
@@ -182,9 +183,13 @@ class Harness {
       this.own.advance(STEP_MS)
     }
     for (const [name, { pending }] of this.channels) assert.deepEqual([...pending.keys()], [], name)
-    for (const adopted of this.adopted.values()) assert.equal(adopted.parts.length, 0)
+    for (const { parts } of this.shards.values()) assert.deepEqual(parts.filter(hasPending), [])
     await this.own.close()
   }
+}
+
+function hasPending(part: TopicPart): boolean {
+  return part.hasPending(1, part.endSequence)
 }
 
 function finish({ now }: Harness, consumer: ModelConsumer, limit: number): void {
@@ -224,11 +229,11 @@ const publish = fc
     named(`publish ${count} in ${delayMs} ms`, (harness) => harness.publish(count, delayMs)),
   )
 
-const adoptNode = fc
+const addLog = fc
   .tuple(fc.uniqueArray(channelName, { maxLength: 2 }), fc.integer({ min: 1, max: 30 }), smallCount)
   .map(([names, count, finished]) =>
-    named(`adopt ${count} on [${names.join()}], ${finished} finished`, (harness) =>
-      harness.adopt(names, count, finished),
+    named(`add a partition with ${count} on [${names.join()}], ${finished} finished`, (harness) =>
+      harness.addPartition(names, count, finished),
     ),
   )
 
@@ -295,7 +300,7 @@ const empty = channelName.map((name) =>
 
 const anyStep = fc.oneof(
   publish,
-  adoptNode,
+  addLog,
   reopen,
   subscribe,
   byConsumer('leaves', (harness, consumer) => harness.leave(consumer)),
@@ -312,7 +317,7 @@ const anyStep = fc.oneof(
   empty,
 )
 
-export async function checkAdoptions(runs: number): Promise<void> {
+export async function checkJoinedLogs(runs: number): Promise<void> {
   await fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 60, size: 'max' }), async (steps) => {
       const harness = new Harness()

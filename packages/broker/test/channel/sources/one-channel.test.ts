@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { adopt, otherNode } from '../../support/adoption.ts'
+import { addPartition, otherNode } from '../../support/partitions.ts'
 import { type MemoryBroker, withChannels } from '../../support/memory-broker.ts'
 import { Worker } from '../leases/worker.ts'
 
-/** A broker whose channel has one message in the node's own log, and one in each of two adopted logs. */
+/** A broker whose channel has one message in the node's own log, and one in each of two partitions. */
 function withThreeLogs(): MemoryBroker {
   const broker = withChannels('c')
   broker.pub('own')
@@ -15,7 +15,7 @@ function withThreeLogs(): MemoryBroker {
     const other = otherNode(nodeId)
     other.channel('t', 'c')
     other.pub(`from ${nodeId}`)
-    adopt(broker, other)
+    addPartition(broker, other)
   }
   broker.run()
   assert.equal(broker.c.logs.length, 3)

@@ -19,7 +19,7 @@ export class Diverged extends Error {
  * Decides whether a data path may resume its replica stream.
  *
  * Resuming makes the local files authoritative: what they lack is deleted from the stream. That is right after a crash and wrong
- * for a restored backup. A false alarm costs only duplicates, because the stream is then adopted instead. Methods throw
+ * for a restored backup. A false alarm costs only duplicates, because the stream is then moved into shards too. Methods throw
  * {@link Diverged}.
  */
 export class DivergenceCheck {

@@ -11,23 +11,20 @@ const LOW = 512
 export class Epochs {
   /** The highest epoch that is reserved or being reserved. */
   wanted: number
-  #reserved: number
+  #reserved = 0
   #isReserving = false
+  readonly #last: number
   readonly #reserve: () => Promise<void>
 
   /**
    * @param last the highest epoch that may have been used.
-   * @param needed how many are needed at once.
    * @param reserve writes {@link wanted} to the stream.
    */
-  constructor(last: number, needed: number, reserve: () => Promise<void>) {
-    this.wanted = last + needed + AT_A_TIME
+  constructor(last: number, reserve: () => Promise<void>) {
+    this.wanted = last + AT_A_TIME
     this.#last = last
-    this.#reserved = 0
     this.#reserve = reserve
   }
-
-  readonly #last: number
 
   /** Confirms that the stream has the current {@link wanted}. */
   reserved(): void {
@@ -52,7 +49,7 @@ export class Epochs {
       await this.#reserve()
       this.#reserved = wanted
     } catch {
-      // The stream was lost. Its replacement makes a new reservation.
+      // The stream was lost, and the topics go on without one.
     } finally {
       this.#isReserving = false
     }

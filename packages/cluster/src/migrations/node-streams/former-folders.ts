@@ -2,7 +2,7 @@
 
 import path from 'node:path'
 
-import { type OwnerRecord, wasAdoptedBefore } from '../../replication/record/owner-record.ts'
+import { type OwnerRecord, wasClaimedBefore } from '../../replication/record/owner-record.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { ownerIn, type RestoreContext } from './restored-stream.ts'
 
@@ -11,9 +11,10 @@ export interface FormerFolder {
   readonly streamName: string
 }
 
+const termOf = (name: string): number => Number(name.split('-')[1])
+
 /** By ascending term. @throws what the file system reports. */
 export function formerFoldersIn({ streams }: RestoreContext, parent: string): FormerFolder[] {
-  const termOf = (name: string): number => Number(name.split('-')[1])
   return streams.files
     .list(parent)
     .toSorted((a, b) => termOf(a) - termOf(b))
@@ -38,7 +39,7 @@ export async function ownerIfOnlyCopy(
   if (view === undefined && !states.some(({ settled }) => settled.includes(streamName)))
     return owner
   const last = owner.adoptedUpTo[streamName] ?? 0
-  if (states.some((state) => wasAdoptedBefore(state, streamName, last))) return owner
+  if (states.some((state) => wasClaimedBefore(state, streamName, last))) return owner
   // The listing may be older than the restore.
   if (view === undefined || view.last >= last) return undefined
   return (await streams.replicaStreams.describe(streamName)).last < last ? owner : undefined

@@ -3,7 +3,7 @@
 import path from 'node:path'
 
 import { topicFilter } from '../../replication/options.ts'
-import { hasLostSince, wasAdoptedBefore } from '../../replication/record/owner-record.ts'
+import { hasLostSince, wasClaimedBefore } from '../../replication/record/owner-record.ts'
 import { type Coverage, discardCovered } from '../../replication/stream/coverage.ts'
 import { readPosition } from '../../replication/term/position-file.ts'
 import type { OwnContext } from './context.ts'
@@ -22,7 +22,7 @@ export async function leaveStream(
   const states = await own.deleted.read()
   const last = lastAcknowledged(own, streamName, coverage)
   if (states.some((state) => hasLostSince(state, streamName, last))) {
-    if (states.some((state) => wasAdoptedBefore(state, streamName, last)))
+    if (states.some((state) => wasClaimedBefore(state, streamName, last)))
       own.reports.countLoss(streamName)
     own.reports.logOnce(
       'warn',

@@ -10,7 +10,7 @@ import {
   QUIET_POLLS,
   STREAM_POLL_MS,
 } from '../../detection/times.ts'
-import { FORMAT, NO_INHERITED_STATE, withAdoption } from '../../replication/record/owner-record.ts'
+import { FORMAT, NO_INHERITED_STATE, withClaim } from '../../replication/record/owner-record.ts'
 import { pause } from '../../replication/retry.ts'
 import type { SilentStream } from '../../replication/stats.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
@@ -317,7 +317,7 @@ export class NodeStreams {
     const { folder, own, signal, streams } = this.#context
     const { streamName, last, nodeId, bytes } = view
     const from = owner.ownerRecord.from ?? owner.ownerRecord.http
-    const previous = withAdoption(owner.ownerRecord, streamName, view.isContiguous ? last : 0)
+    const previous = withClaim(owner.ownerRecord, streamName, view.isContiguous ? last : 0)
     const ownerRecord = { ...own.ownerRecord(previous), from }
     const request = { streamName, last, term: owner.term + 1 }
     const claim = await claimStream(streams, request, ownerRecord, signal)

@@ -37,8 +37,6 @@ export class OwnRecords {
   inherited = NO_INHERITED_STATE
   /** The entry of the own stream in `OwnerRecord.reselectedAt`, if it has one. */
   reselectedAt: InheritedState['reselectedAt'] = {}
-  /** As in the owner record. */
-  replaces: string | undefined
   /** `OwnerRecord.waitMs` from the claim until the topics are open. */
   openingMs: number | undefined
   readonly #node: Node
@@ -76,12 +74,11 @@ export class OwnRecords {
     const reselectedAt = { ...inherited.reselectedAt, ...this.reselectedAt }
     return {
       ...this.of({ ...inherited, reselectedAt }),
-      replaces: this.replaces,
       waitMs: this.openingMs,
     }
   }
 
-  /** Call before a claim. Otherwise a large backlog would be adopted at every attempt to open it. */
+  /** Call before a claim. Otherwise a large backlog would be taken over at every attempt to open it. */
   allowForOpening(broker: Broker): void {
     let bytes = 0
     for (const topic of broker.replicated.closedTopics()) bytes += topic.bytes()

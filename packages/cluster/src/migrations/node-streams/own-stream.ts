@@ -59,6 +59,8 @@ export class OwnStream implements Replicator {
   /** The index of the resumed stream, while its topics are being opened. */
   #resumed: StreamIndex | undefined
   #isStarted = false
+  /** Outlasts a failed attempt to open the topics, after which `.home` is gone. */
+  #mustRenew = false
   #damagedPolls = 0
 
   /** @param patterns as in `--replicated-topics`. @throws what the file system reports. */
@@ -215,12 +217,13 @@ export class OwnStream implements Replicator {
 
   #openStreamless(renews: boolean): void {
     this.#signal.throwIfAborted()
+    this.#mustRenew ||= renews
     if (!this.isStreamless) this.#removeFile()
     this.isStreamless = true
     this.#term = undefined
     this.closedBecause = undefined
     try {
-      this.#context.broker.replicated.open(renews)
+      this.#context.broker.replicated.open(this.#mustRenew)
       this.openError = ''
     } catch (error) {
       this.closedBecause = (error as Error).message
@@ -348,7 +351,7 @@ export class OwnStream implements Replicator {
     this.#term = undefined
     this.isStreamless = true
     await this.#retryLogged(async () => {
-      await Promise.all(logs.map((log) => (log.isExiting ? undefined : log.endReplicating())))
+      await Promise.all(logs.filter((log) => !log.isExiting).map((log) => log.endReplicating()))
       broker.replicated.labelRun('')
       // From here on, a restart does not look for the stream, and another node can delete it.
       this.#removeFile()

@@ -7,7 +7,7 @@ import {
   decodeOwnerRecord,
   encodeOwnerRecord,
   type OwnerRecord,
-  withAdoption,
+  withClaim,
 } from '../../replication/record/owner-record.ts'
 import { retryForever } from '../../replication/retry.ts'
 import { type AdoptedStream, messagesLeft } from '../../replication/stats.ts'
@@ -140,7 +140,7 @@ export class RestoredStream implements AdoptedStream {
     this.#restore = new StreamRestore(streams, this.streamName, this.#folder, this.#signal)
     const streamIndex = await this.#restore.complete(claim)
     if (this.#restore.hasLostRecords) {
-      this.#owner = withAdoption(this.#owner, this.streamName, 0)
+      this.#owner = withClaim(this.#owner, this.streamName, 0)
       this.#term!.isPreserved = true
       this.#term!.writer.writeOwnerRecord()
     }

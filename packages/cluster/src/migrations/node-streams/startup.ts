@@ -16,7 +16,7 @@ import { Diverged, DivergenceCheck } from './divergence.ts'
 import { Epochs } from './epochs.ts'
 import { followedEnds } from './followed-ends.ts'
 import { lastAcknowledged, leaveStream } from './leaving.ts'
-import { isOwnerRunning } from './liveness.ts'
+import { isOwnerRunning } from '../../replication/term/liveness.ts'
 import { planStartup, type StartupFacts } from './startup-plan.ts'
 
 /** Opens the replicated topics of a process: gathers the facts for `planStartup`, and carries out the plan. */
@@ -44,9 +44,10 @@ export class Startup {
     const { files } = own.streams
     const saved = readStateFile(files, own.file)
     if (saved === undefined) {
-      if (files.readWhole(own.file) !== undefined)
+      const isDamaged = files.readWhole(own.file) !== undefined
+      if (isDamaged)
         own.reports.logOnce('error', `${own.file} is damaged; keeping all local messages`)
-      return own.openStreamless(false)
+      return own.openStreamless(isDamaged)
     }
     own.records.key = saved.key
     const facts = await this.#gatherFacts(saved)
@@ -137,13 +138,10 @@ export class Startup {
     const { clock, logger } = own.streams
     const { last } = view
     own.records.inherited = owner.ownerRecord
-    own.records.replaces = owner.ownerRecord.replaces
     const isReselected = (saved.patterns ?? own.patterns) !== own.patterns
     const at = isReselected ? last + 1 : owner.ownerRecord.reselectedAt[saved.streamName]
     own.records.reselectedAt = at === undefined ? {} : { [saved.streamName]: at }
-    own.records.epochs = new Epochs(own.broker.replicated.lastEpoch, 0, () =>
-      own.writeOwnerRecord(),
-    )
+    own.records.epochs = new Epochs(own.broker.replicated.lastEpoch, () => own.writeOwnerRecord())
     own.records.allowForOpening(own.broker)
     const ownerRecord = own.records.current()
     const request = { streamName: saved.streamName, last, term: owner.term + 1 }

@@ -114,7 +114,7 @@ function rank({ unsettled, mayRunLater }: Source): number {
 
 /**
  * The first one takes the new messages if there is only one partition. The backlogs of the others go
- * before its own, in this order. An adopted log is older than a node's own.
+ * before its own, in this order. A restored log is older than a node's own.
  *
  * @param areAllRetired whether the topic has its partitions already.
  */

@@ -45,7 +45,7 @@ function isOfDeletedChannel(topic: string, name: string): boolean {
  * is often without pending ones, but has more a moment later.
  */
 export function mustMove(part: TopicPart, isPartitioned: boolean): boolean {
-  if (isPartitioned || part.kind === 'adopted') return hasMessages(part)
+  if (isPartitioned || part.kind === 'restored') return hasMessages(part)
   return part.log.countBetween(part.log.firstSequence, part.log.endSequence) > 0
 }
 

@@ -1,7 +1,7 @@
 import type { Broker } from '@tsq/broker'
 
-import type { StreamContext } from '../../replication/term/stream-term.ts'
-import type { OwnStream } from '../../migrations/node-streams/own-stream.ts'
+import type { InheritedState, OwnerRecord } from '../../replication/record/owner-record.ts'
+import type { StreamContext, StreamTerm } from '../../replication/term/stream-term.ts'
 import type { StreamOwner } from '../../replication/term/owners.ts'
 import type { RouteAnswer, RouteCall } from '../calls/route-calls.ts'
 import type { Catalog } from '../catalog/catalog.ts'
@@ -27,6 +27,14 @@ import type { ClusterTransport } from '../../replication/transport.ts'
 import type { Participant } from '../conversion/participant.ts'
 import type { Homes } from '../homes/homes.ts'
 
+/** What the coordinator needs of `OwnStream`. */
+interface OwnNode {
+  readonly term: StreamTerm | undefined
+  catalogRevision: number | undefined
+  ownerRecord(inherited: InheritedState): OwnerRecord
+  followedEnd(topic: string): number
+}
+
 export interface CoordinatorContext {
   readonly broker: Broker
   readonly transport: ClusterTransport
@@ -36,7 +44,7 @@ export interface CoordinatorContext {
   readonly askNode: AskNode | undefined
   /** The context of the nodes' own replica streams. */
   readonly streams: StreamContext
-  readonly own: OwnStream
+  readonly own: OwnNode
   readonly nodeOwners: () => Promise<StreamOwner[]>
   readonly dataPath: string
   /** `--replicate-standby` */

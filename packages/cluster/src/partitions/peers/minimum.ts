@@ -5,7 +5,7 @@ import type { Clock } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 
 import * as json from '../../json-codec.ts'
-import { isOwnerRunning } from '../../migrations/node-streams/liveness.ts'
+import { isOwnerRunning } from '../../replication/term/liveness.ts'
 import { PEER_PROTOCOL } from '../../replication/record/owner-record.ts'
 import { pause } from '../../replication/retry.ts'
 import type { ReplicaStreams } from '../../replication/stream/replica-streams.ts'

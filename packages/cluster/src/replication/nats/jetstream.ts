@@ -15,7 +15,7 @@ import {
   type StoredRecord,
   type RecordStream,
   StreamExists,
-  StreamNotPlaced,
+  lackOfServers,
   StreamRefused,
 } from '../stream/replica-streams.ts'
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
@@ -228,7 +228,7 @@ export class JetStreamReplicas implements ReplicaStreams {
       const { message } = error as Error
       if (code === ERROR.nameInUse) throw new StreamExists(message, { cause: error })
       if (code === ERROR.tooFewServers || code === ERROR.notClustered)
-        throw new StreamNotPlaced(message, { cause: error })
+        throw lackOfServers(message, { cause: error })
       const isAtLimit = code === ERROR.tooManyStreams || message.includes('insufficient storage')
       throw isAtLimit ? new StreamRefused(message, { cause: error }) : error
     }

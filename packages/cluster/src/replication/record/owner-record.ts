@@ -4,7 +4,7 @@ import * as json from '../../json-codec.ts'
 import { HISTORY, type History } from './history.ts'
 
 /**
- * Incremented when a version may write something that older ones cannot read. An nsqd adopts only streams whose format it knows.
+ * Incremented when a version may write something that older ones cannot read. An nsqd claims only streams whose format it knows.
  */
 export const FORMAT = 2
 
@@ -32,35 +32,31 @@ export interface OwnerRecord {
   readonly peerProtocol?: number | undefined
   readonly epochs: Epochs
   /**
-   * Streams that were adopted, fully delivered and deleted. Without this list, a returning node would assume that its stream was
+   * Streams whose messages another node has delivered or moved, and that it has deleted. Without this list, a returning node would assume that its stream was
    * deleted by mistake, and deliver everything again.
    */
   readonly settled: readonly string[]
   /**
-   * For this stream and the settled ones: the last record that their adopters received without a gap. NATS may have lost later ones,
+   * For this stream and the settled ones: the last record that their next owners received without a gap. NATS may have lost later ones,
    * for example when it was restored from a backup.
    */
   readonly adoptedUpTo: RecordsByStream
   /** For the same streams: the record from which `--replicated-topics` last differed, which may have removed topics. */
   readonly reselectedAt: RecordsByStream
-  /** The earlier stream of the owner's data path that this one replaces, with its messages copied from the local log. */
-  readonly replaces?: string | undefined
   /** The owner's `Presence.id`. Without it, only the stream's growth shows whether the owner is running. */
   readonly process?: string | undefined
   /** The revision of the catalog that the owner has applied. Absent if the owner follows no catalog. */
   readonly catalog?: number | undefined
   /** For a shard: the terms before this one. Absent if they are unknown. */
   readonly history?: History | undefined
-  /** For an adopted stream: the HTTP address of the node that created it. */
+  /** For a node's stream that another node has claimed: the HTTP address of the node that created it. */
   readonly from?: string
-  /** Set by a graceful shutdown, and while large logs are opened: how long other nodes must wait before adopting the stream. 0 after a drain. */
+  /** Set by a graceful shutdown, and while large logs are opened: how long other nodes must wait before claiming the stream. 0 after a drain. */
   readonly waitMs?: number | undefined
   /** Set by a graceful shutdown, unless they are many: the unpartitioned topics that have had messages in the stream. */
   readonly usedTopics?: readonly string[] | undefined
   /** The stream is retired: it has unreadable records, and stays in NATS until an operator deletes it. */
   readonly isRetired?: boolean
-  /** The adopter has delivered everything, and the node that created the stream may claim it again. */
-  readonly isOffered?: boolean | undefined
 }
 
 /** An empty one is not stored. */
@@ -88,13 +84,11 @@ const OWNER_RECORD = json.object<OwnerRecord>({
   settled: ['settled', json.withFallback(json.array(json.string), [])],
   adoptedUpTo: ['adoptedUpTo', RECORDS_BY_STREAM],
   reselectedAt: ['reselectedAt', RECORDS_BY_STREAM],
-  replaces: ['replaces', json.withFallback(json.optional(json.string), undefined)],
   history: ['history', json.withFallback(json.optional(HISTORY), undefined)],
   from: ['from', json.withFallback(json.optional(json.string), undefined)],
   waitMs: ['waitMs', json.withFallback(json.optional(json.number), undefined)],
   usedTopics: ['usedTopics', json.withFallback(json.optional(json.array(json.string)), undefined)],
   isRetired: ['isRetired', json.withFallback(json.optional(json.boolean), undefined)],
-  isOffered: ['isOffered', json.withFallback(json.optional(json.boolean), undefined)],
 })
 
 export function encodeOwnerRecord(ownerRecord: OwnerRecord): Buffer {
@@ -109,7 +103,7 @@ export function decodeOwnerRecord(body: Buffer): OwnerRecord | undefined {
 /** How many settled streams are remembered. */
 const MAX_SETTLED = 1_000
 
-/** Owner-record fields that a node copies into its own stream before it deletes an adopted one. */
+/** The fields of an owner record that must outlast the deletion of a node's stream. */
 export type InheritedState = Pick<
   OwnerRecord,
   'epochs' | 'settled' | 'adoptedUpTo' | 'reselectedAt'
@@ -149,8 +143,8 @@ export function hasLostSince(
   return (adoptedUpTo[streamName] ?? Infinity) < last || (reselectedAt[streamName] ?? 0) > last
 }
 
-/** Whether an adopter found a stream without gaps that ended before `record`. */
-export function wasAdoptedBefore(
+/** Whether the next owner found a stream without gaps that ended before `record`. */
+export function wasClaimedBefore(
   { adoptedUpTo }: InheritedState,
   streamName: string,
   record: number,
@@ -159,8 +153,8 @@ export function wasAdoptedBefore(
   return last > 0 && last < record
 }
 
-/** Records that an adopter received a stream only up to record `last`. */
-export function withAdoption(owner: OwnerRecord, streamName: string, last: number): OwnerRecord {
+/** Records that the next owner received a stream only up to record `last`. */
+export function withClaim(owner: OwnerRecord, streamName: string, last: number): OwnerRecord {
   const upTo = Math.min(last, owner.adoptedUpTo[streamName] ?? Infinity)
   return { ...owner, adoptedUpTo: { ...owner.adoptedUpTo, [streamName]: upTo } }
 }

@@ -13,23 +13,18 @@ export class StreamExists extends Error {
 
 /** NATS has answered that it cannot create a stream. */
 export class StreamRefused extends Error {
-  override readonly name: string = 'StreamRefused'
+  override readonly name = 'StreamRefused'
 }
 
 /**
  * NATS has found no three servers for a new stream, although it may have a quorum. It counts a server that is down only if its
  * meta leader has heard from that server since the leader's own start.
+ *
+ * @param reason in NATS's words.
  */
-export class StreamNotPlaced extends StreamRefused {
-  override readonly name = 'StreamNotPlaced'
-
-  /** @param reason in NATS's words. */
-  constructor(reason: string, options?: ErrorOptions) {
-    super(
-      `NATS: ${reason}: three NATS servers with JetStream must be up and form a cluster`,
-      options,
-    )
-  }
+export function lackOfServers(reason: string, options?: ErrorOptions): StreamRefused {
+  const text = `NATS: ${reason}: three NATS servers with JetStream must be up and form a cluster`
+  return new StreamRefused(text, options)
 }
 
 /** What a listing reports about a stream. */

@@ -84,7 +84,7 @@ export class StreamStateFile {
   start(): void {
     const { files, file } = this.#parts
     const { term, key } = this.#stream
-    // Without the file, a stream that is new or was taken back from its adopter would not be found again.
+    // Without the file, the stream would not be found again.
     if (term === 1 || readStateFile(files, file)?.key !== key) this.#replace(this.#record)
     else this.#replaceIfRoom(this.#record)
     this.#later()

@@ -474,14 +474,14 @@ export class StreamWriter implements EntrySink, Dispatchable {
     if (waitedMs >= WARN_AFTER_MS && !this.#isWaitingLong) {
       this.#isWaitingLong = true
       const text = `no quorum for ${seconds(waitedMs)} s`
-      this.#events.logger.warn(this.#isAdopted() ? text : `${text}: publishes wait`, {
+      this.#events.logger.warn(this.#isRestored() ? text : `${text}: publishes wait`, {
         about: 'cluster',
       })
     }
     if (waitedMs < this.quorumTimeoutMs || this.#noQuorum !== undefined) return
     const reason = this.#replicaStreams?.error ? ` (${this.#replicaStreams.error})` : ''
     this.#noQuorum = `no quorum: NATS has not acknowledged for ${seconds(waitedMs)} s${reason}`
-    if (!this.#isAdopted()) {
+    if (!this.#isRestored()) {
       this.#events.logger.error(`${this.#noQuorum}. Publishes are refused until it does`, {
         about: 'cluster',
       })
@@ -489,11 +489,8 @@ export class StreamWriter implements EntrySink, Dispatchable {
     this.#failAll(this.#noQuorum)
   }
 
-  /**
-   * Whether the stream is adopted. An adopted stream takes no publishes, so its log messages must
-   * not mention any.
-   */
-  #isAdopted(): boolean {
+  /** The stream of another node takes no publishes, so its log messages must not mention any. */
+  #isRestored(): boolean {
     return this.#ownerRecord().from !== undefined
   }
 
@@ -532,7 +529,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
   }
 
   /**
-   * Call this before {@link close} if the stream's backlog is delivered, and no node will adopt the
+   * Call this before {@link close} if the stream's backlog has moved, and no node will claim the
    * stream again. {@link written} then resolves instead of rejecting.
    */
   markObsolete(): void {
@@ -546,7 +543,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
     this.#appender.close()
     this.#groupCommit.stop()
     this.#cancelPoll?.()
-    this.#noQuorum = 'this node is starting a new replica stream'
+    this.#noQuorum = 'this node no longer writes the replica stream'
     this.#failAll(this.#noQuorum)
     for (const reject of this.#waiting)
       reject(new StreamLost('the replica stream belongs to another node'))

@@ -137,7 +137,6 @@ export class StreamTerm {
   #opening: OpeningTopics | undefined
   #initialSync: InitialSync | undefined
   readonly #backlogCopies = new Set<BacklogCopy>()
-  #synced = Promise.resolve(false)
   #file: StreamStateFile | undefined
   readonly #writerId: string
   #positionFile: PositionFile | undefined
@@ -445,7 +444,7 @@ export class StreamTerm {
     if (!this.isPreserved) this.#compactor.start()
     if (role === 'shard' || this.#ownerRecord().from === undefined)
       replicaStreams.reserveStorage?.(this.name)
-    this.#synced = this.#runInitialSync(this.#initialSync)
+    void this.#runInitialSync(this.#initialSync)
     void this.#catchUp()
     this.#enter('serving')
   }
@@ -479,25 +478,15 @@ export class StreamTerm {
     this.#logger.warn(`will try again - ${message}`, { about: 'cluster' })
   }
 
-  /**
-   * Resolves to true when the initial sync is complete, and to false if some messages are
-   * unreadable or the term ends first.
-   */
-  synced(): Promise<boolean> {
-    return this.#synced
-  }
-
-  async #runInitialSync(initialSync: InitialSync): Promise<boolean> {
+  async #runInitialSync(initialSync: InitialSync): Promise<void> {
     const { unreplicatedBytes } = initialSync
     try {
       const hasAll = await initialSync.run()
       this.#file?.refresh()
       if (!hasAll) this.#logger.error(UNREADABLE)
       else if (unreplicatedBytes > 0) this.#logger.info('initial sync complete')
-      return hasAll
     } catch (error) {
       this.#failed(error)
-      return false
     }
   }
 
@@ -547,7 +536,7 @@ export class StreamTerm {
 
   /** Ends the term and leaves the stream in NATS for an operator. Waits for the quorum without a timeout. */
   async retire(): Promise<void> {
-    // Like a shutdown, this ends the term, but the wait before an adoption never ends.
+    // Like a shutdown, this ends the term, but the wait before a claim never ends.
     const ownerRecord = {
       ...this.#ownerRecord(),
       waitMs: Number.MAX_SAFE_INTEGER,

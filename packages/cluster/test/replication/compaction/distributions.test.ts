@@ -9,7 +9,7 @@ import { Random, SEED } from '@tsq/testing'
 import { pendingBytes } from '../../../src/replication/compaction/pending-bytes.ts'
 import { pendingRuns } from '../../../src/replication/compaction/pending-runs.ts'
 import { LIMITS, Setting } from './owner.ts'
-import { Adoption, startNew } from './starting.ts'
+import { Takeover, startNew } from './starting.ts'
 
 const random = new Random(SEED)
 
@@ -60,7 +60,7 @@ for (const [name, distribution] of Object.entries(DISTRIBUTIONS)) {
     assert.ok(metrics.copiedForwardBytes - copiedForwardBytes < 2 * LIMITS.purgeBytes)
     owner.kill()
     // It compares the stream with the model.
-    assert.ok(new Adoption(setting).read(Infinity))
+    assert.ok(new Takeover(setting).read(Infinity))
   })
 }
 

@@ -57,7 +57,7 @@ test('sequence numbers skipped by an unclean shutdown are not scanned one by one
   assert.ok(polls < 100, `${polls} polls`)
 })
 
-// Otherwise an adopter would be assumed to have them, or another replica would be deleted.
+// Otherwise the next owner would be assumed to have them, or another replica would be deleted.
 test('the initial sync is incomplete if some messages are unreadable on disk', async () => {
   const streamIndex = new StreamIndex()
   assert.equal(await stateTo(streamIndex, { ...TOPIC, batches: () => [] }), false)

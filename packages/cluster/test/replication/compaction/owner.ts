@@ -79,7 +79,7 @@ export class Setting {
 export class Owner {
   readonly topics: ModelTopics
   readonly term: number
-  /** The data path that created the stream; undefined for an adopter. */
+  /** The data path that created the stream; undefined for another node. */
   readonly files: MemoryFiles | undefined
   isOver = false
   readonly #setting: Setting
@@ -183,7 +183,7 @@ export class Owner {
     const onAck = this.#updateModel(({ model }) =>
       model.topic(topic.epoch).publish(from, from + count),
     )
-    // An adopter reuses these sequence numbers. The messages are never delivered, so they are never finished.
+    // The next owner reuses these sequence numbers. The messages are never delivered, so they are never finished.
     if (onAck !== undefined) topic.publish(count, message)
     this.#put(ENTRY.batch, topic, [batchOfMessages(from, count, message)], onAck)
   }

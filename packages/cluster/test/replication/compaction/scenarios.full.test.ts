@@ -1,4 +1,4 @@
-// Compaction edge cases. After each adoption or restart, the restored state is compared with the model of what was acknowledged.
+// Compaction edge cases. After each takeover or restart, the restored state is compared with the model of what was acknowledged.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { breathe } from '../stream/fenced-appender.schedules.ts'
 import { readStateFile } from '../../../src/replication/stream/state-file.ts'
 import { FILE, type Owner, Setting } from './owner.ts'
-import { Adoption, startAgain, startNew } from './starting.ts'
+import { Takeover, startAgain, startNew } from './starting.ts'
 import type { ModelChannel, ModelTopic } from './topics.ts'
 
 const DEFERRED_MS = 1e9
@@ -80,8 +80,8 @@ class Scenario {
   /** The owner dies, and another reads the stream. */
   takeOver(): void {
     this.owner.kill()
-    const adoption = new Adoption(this.setting)
-    this.owner = adoption.read(Infinity)!
+    const takeover = new Takeover(this.setting)
+    this.owner = takeover.read(Infinity)!
   }
 
   /** The owner dies, and starts again on its disk. */
@@ -97,7 +97,7 @@ class Scenario {
 test('a large batch survives a purge of its first range while it is half sent', async () => {
   for (let parts = 1; parts < 16; parts++) {
     const scenario = new Scenario()
-    // An adopter has no `.home` that limits purges.
+    // Another node has no `.home` that limits purges.
     scenario.takeOver()
     await scenario.traffic(1, 10)
     await scenario.deliver()

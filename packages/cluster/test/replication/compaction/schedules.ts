@@ -8,7 +8,7 @@ import { shrink } from '@tsq/testing/simulation'
 
 import { breathe } from '../stream/fenced-appender.schedules.ts'
 import { type Owner, Setting } from './owner.ts'
-import { Adoption, readStream, startAgain, startNew } from './starting.ts'
+import { Takeover, readStream, startAgain, startNew } from './starting.ts'
 import type { ModelChannel, ModelTopic } from './topics.ts'
 
 const STEPS = 150
@@ -31,7 +31,7 @@ class Schedule {
   #random: Random
   readonly #setting = new Setting()
   #owner: Owner | undefined
-  #adoption: Adoption | undefined
+  #takeover: Takeover | undefined
   /** Former owners that have not noticed the takeover. */
   readonly #former: Owner[] = []
   #epochs = 0
@@ -81,7 +81,7 @@ class Schedule {
     if (isCopying && random.chance(0.2)) {
       this.#hasFailedCopying = true
       this.#fail()
-    } else if (this.#adoption !== undefined && random.chance(0.3)) this.#read()
+    } else if (this.#takeover !== undefined && random.chance(0.3)) this.#read()
     else if (what < 0.5) {
       for (let i = random.below(4); i >= 0; i--) cluster.step()
     } else if (what < 0.6) clock.advance(random.pick([10, 300, 1_000, 3_000, 10_000]))
@@ -151,9 +151,9 @@ class Schedule {
 
   #fail(): void {
     const random = this.#random
-    if (this.#adoption !== undefined) {
+    if (this.#takeover !== undefined) {
       // It dies while it reads.
-      this.#adoption = new Adoption(this.#setting)
+      this.#takeover = new Takeover(this.#setting)
       return
     }
     const owner = this.#owner!
@@ -161,7 +161,7 @@ class Schedule {
     if (failure === 'kill' || failure === 'power cut') {
       owner.kill()
       const { files } = owner
-      // An adopted stream is restored in full.
+      // The stream of another node is restored in full.
       if (files !== undefined) {
         this.#owner = startAgain(this.#setting, owner, files, failure === 'power cut')
         return
@@ -170,19 +170,19 @@ class Schedule {
     if (failure === 'takeover of a living one') this.#former.push(owner)
     else if (!owner.isOver) owner.kill()
     this.#owner = undefined
-    this.#adoption = new Adoption(this.#setting)
+    this.#takeover = new Takeover(this.#setting)
   }
 
   #read(): void {
-    this.#owner = this.#adoption?.read(this.#random.between(1, 6))
-    if (this.#owner !== undefined) this.#adoption = undefined
+    this.#owner = this.#takeover?.read(this.#random.between(1, 6))
+    if (this.#owner !== undefined) this.#takeover = undefined
   }
 
   /** Lets all pending work finish. The stream must then be small, and receive only heartbeats. */
   async #end(): Promise<void> {
     const { cluster, model } = this.#setting
     cluster.faults = undefined
-    while (this.#adoption !== undefined) this.#read()
+    while (this.#takeover !== undefined) this.#read()
     this.#owner!.checkpointAll()
     // Heartbeats also fill a stream, so one more round may be due. The next one is then far off.
     for (let silent = 0, time = 0; silent < SILENT_TIMES; time++) {

@@ -20,7 +20,7 @@ export function startNew(setting: Setting): Owner {
 }
 
 /** Reads a stream in small pages, from its first record up to the new claim. */
-export class Adoption {
+export class Takeover {
   readonly term: number
   readonly #setting: Setting
   readonly #own: number

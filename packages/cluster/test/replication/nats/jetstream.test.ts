@@ -73,7 +73,7 @@ test('with too few servers, the error says how many a stream needs', async () =>
   const replicaStreams = new JetStreamReplicas(natsWith([{ error }]))
   await assert.rejects(
     replicaStreams.create('7_a', 7, 'k'),
-    /StreamNotPlaced.*no suitable peers.*three NATS servers/,
+    /StreamRefused.*no suitable peers.*three NATS servers/,
   )
 })
 

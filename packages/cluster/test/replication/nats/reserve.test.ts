@@ -38,7 +38,7 @@ test('publishes are refused from the first full write until the padding fits aga
   await wait()
   nats.storeError = FULL
   nats.removeError = new Error('no leader')
-  reserve.release('adopted', FULL)
+  reserve.release('restored', FULL)
   assert.match(reserve.refusal!, /full/)
   await wait()
   nats.removeError = undefined

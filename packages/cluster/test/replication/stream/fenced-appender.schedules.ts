@@ -23,7 +23,7 @@ export function recordOf(writer: string, number: number): Buffer {
 }
 
 const OWN = Array.from({ length: RECORDS }, (_, number) => recordOf('owner', number))
-const TAKEOVER = recordOf('adopter', 0)
+const TAKEOVER = recordOf('claimer', 0)
 
 /** A stream whose requests and responses are delivered by the schedule. */
 class SimulatedStream {

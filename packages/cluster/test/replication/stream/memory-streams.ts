@@ -3,7 +3,7 @@ import {
   type Peeked,
   StreamExists,
   StreamGone,
-  StreamNotPlaced,
+  lackOfServers,
   type Replicas,
   type ReplicaStreams,
   type StreamView,
@@ -105,7 +105,7 @@ export class MemoryStreams implements ReplicaStreams {
     if (known !== undefined && known.key !== key) throw new StreamExists('name already in use')
     if (known === undefined) {
       if (this.lacksThirdServer)
-        throw new StreamNotPlaced('no suitable peers for placement, miscellaneous issue')
+        throw lackOfServers('no suitable peers for placement, miscellaneous issue')
       this.byName.set(streamName, { nodeId, key, first: 1, records: new Map(), last: 0 })
     }
   }

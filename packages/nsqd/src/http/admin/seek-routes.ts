@@ -2,10 +2,8 @@ import type { ResponseBody } from '@tsq/admin/responses'
 import {
   checkRoomFrom,
   countUnmatched,
-  exceptIds,
   maySkip,
   resolvePosition,
-  replayedIds,
   type Topic,
   TopicFull,
   previewSeek,
@@ -99,7 +97,6 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const params = param === 'to' ? seeking : creating
     const isDryRun = params.dry_run(request)
     const keepsUnread = param === 'to' && keepsUnreadIn(request, given)
-    const except = params.except(request)
     if (keepsUnread && position.kind === 'channel')
       throw invalidArg('keep_unread', 'false when the position is another channel')
     const found = await nsqd.slicer.run(resolvePosition(topic, position))
@@ -108,9 +105,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
         404,
         position.kind === 'channel' ? 'CHANNEL_NOT_FOUND' : 'MESSAGE_NOT_FOUND',
       )
-    const replayed = replayedIds(topic, found)
-    const deduplicated = exceptIds(topic, found, [...replayed, ...(except?.split(',') ?? [])])
-    const start = keepsUnread ? deduplicated.keepingUnread(name) : deduplicated
+    const start = keepsUnread ? found.keepingUnread(name) : found
     const overrides = initial?.get(name)
     const { filter, orderBy, ttl } = topic.settings.forChannel(name, overrides)
     const unmatched =
@@ -133,7 +128,6 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
           expires_after: formatDuration(ttl),
         }),
       messages: Math.max(preview.messages - filtered, 0),
-      ...(replayed.length > 0 ? { replayed } : {}),
     }
     if (isDryRun) return view
     if (param === 'to' && maySkip(position, keepsUnread))

@@ -61,7 +61,7 @@ export async function count({ request }: Inquiry, nodes: Nodes): Promise<Respons
   }
 }
 
-/** Reruns a finished job on one node only. A node that has returned and its adopter may both have the record. */
+/** Reruns a finished job on one node only. Several logs may have the record. */
 export async function rerun(inquiry: Inquiry, nodes: Nodes): Promise<object> {
   const { request } = inquiry
   const [topic, channel] = [rerunning.topic(request), rerunning.channel(request)]

@@ -4,7 +4,6 @@ import { integer, text } from '@tsq/admin/fields'
 import {
   type DeadLetterSelector,
   expectedWhere,
-  ID_RANGES,
   parseFailure,
   parseWhere,
   PEEK_STATES,
@@ -34,7 +33,6 @@ import {
   duration,
   flag,
   invalidArg,
-  matching,
   textIfAny,
   type Parameter,
   type Range,
@@ -190,12 +188,6 @@ export const requiredPosition: Defaulted<PositionAt> = { ...position, absent: no
 function noPosition(name: string): never {
   throw invalidArg(name, GIVEN_POSITION_SYNTAX)
 }
-
-export const except = matching(
-  "The `replayed` ranges from other nodes' responses, comma-separated. This node does not replay those messages from a backlog that it has adopted.",
-  ID_RANGES,
-  'ranges of message ids',
-)
 
 // --- listing messages
 

@@ -1,13 +1,11 @@
 import { randomUUID } from 'node:crypto'
 
 import {
-  confirmChannels,
   maxDeferMs,
   PublishFailure,
   storedSequenceOf,
   TakenIds,
   type Topic,
-  type TopicPart,
   whenStored,
 } from '@tsq/broker'
 import {
@@ -29,7 +27,6 @@ import {
 import { excessiveDelay } from '../../options/time-limits.ts'
 import { checkExtMessage } from '../../session/ext-message.ts'
 import { CallError, callErrorOf } from '../call-error.ts'
-import { confirmed } from '../confirming.ts'
 import type { JobHost } from '../host.ts'
 import { packFamily } from './family.ts'
 import { done } from './job-view.ts'
@@ -120,14 +117,11 @@ export async function replaceMessage(
   const message = messageOf(replacement, '##replace', host.options.maxMsgSize)
   checkTracked(topic)
   try {
-    const adopted = topic.parts.filter(({ kind }) => kind === 'adopted')
     const publisher = topic.openPublisher()
     const stored = publisher.intake.replace(message, replacement.delayMs)
     await whenStored(publisher.intake, stored.from, publisher.endSequence)
     const outcome = stored.result()
-    if (adopted.length > 0 && (outcome === 'replaced' || outcome === 'duplicate'))
-      await confirmed(host.broker.clock, topic, confirmRemovals(adopted))
-    // The run is in an adopted log, or its partition's leader is of a release that does not wait.
+    // Its partition's leader is of a release that does not wait.
     if (outcome === 'running' && replacement.if_id === undefined)
       throw new CallError(
         503,
@@ -209,12 +203,6 @@ function takenId(id: string): CallError {
 
 function invalidHeader(problem: string): CallError {
   return new CallError(400, 'INVALID_HEADER', problem)
-}
-
-/** The replacement is in another stream than an adopted message, so only the adopted log's checkpoints record its removal. */
-async function confirmRemovals(adopted: readonly TopicPart[]): Promise<void> {
-  for (const part of adopted) part.durability.check()
-  await Promise.all(adopted.map((part) => confirmChannels(part, [...part.channels.values()])))
 }
 
 export function checkTracked({ intake, name, settings }: Topic): void {

@@ -18,7 +18,6 @@ import type {
 
 import { isDeclaredId } from '../../schedules/declared/names.ts'
 import { ScheduleError } from '../../schedules/error.ts'
-import { ADOPTED_SCHEDULES } from '../../schedules/limits.ts'
 import type {
   NodeScheduleCall,
   NodeSetCall,
@@ -249,10 +248,6 @@ function homeOf(
 }
 
 function checkWritable(topic: Topic, part: TopicPart): void {
-  if (part.kind === 'adopted') {
-    const detail = `the schedules of ${topic.name} cannot be changed: ${ADOPTED_SCHEDULES}`
-    throw new CallError(409, 'SCHEDULES_UNAVAILABLE', detail)
-  }
   // This refuses a partitioned topic on a node that runs without replication.
   topic.openPublisher()
   if (!mayWrite(part)) throw logIsMoving()

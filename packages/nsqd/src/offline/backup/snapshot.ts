@@ -149,7 +149,7 @@ export class Snapshot implements Disposable {
     })
   }
 
-  /** The node's own topics, and those of each failed node that it has adopted completely. */
+  /** The node's own topics, and those of each failed node whose stream it has restored completely. */
   #roots(): string[] {
     const adopted = this.#list('adopted').map((name) => `adopted/${name}`)
     const complete = adopted.filter((folder) => this.#read(`${folder}/${OWNER_FILE}`) !== undefined)

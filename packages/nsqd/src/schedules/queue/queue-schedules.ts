@@ -17,7 +17,7 @@ import type { NodeSetCall } from './calls.ts'
 import { hasSameTiming, parseDefinition } from '../definition.ts'
 import { checkUnambiguous, doubtsOf } from '../doubts.ts'
 import { ScheduleError } from '../error.ts'
-import { ADOPTED_SCHEDULES, MAX_QUEUE_SCHEDULES } from '../limits.ts'
+import { MAX_QUEUE_SCHEDULES } from '../limits.ts'
 import { isAhead } from '../plan.ts'
 import { wildcardWarning } from '../wildcards.ts'
 import { owedAfterChange } from './owed.ts'
@@ -89,9 +89,7 @@ export class QueueSchedules {
 
   /** The queues with a schedule that cannot run now. */
   get failing(): FailingQueue[] {
-    return [...this.#runners].flatMap(([{ count }, { part, failure }]) => {
-      const topic = part.name
-      if (part.kind === 'adopted') return count > 0 ? [{ topic, error: ADOPTED_SCHEDULES }] : []
+    return [...this.#runners.values()].flatMap(({ part: { name: topic }, failure }) => {
       if (failure === undefined) return []
       return [{ topic, error: `${failure.message} (schedule ${JSON.stringify(failure.id)})` }]
     })
@@ -99,7 +97,6 @@ export class QueueSchedules {
 
   /** Why a schedule cannot run now, if so. A log remembers only its latest failure, which stands for all late schedules. */
   failureOf(part: TopicPart, saved: SavedSchedule): string | undefined {
-    if (part.kind === 'adopted') return ADOPTED_SCHEDULES
     const failure = this.#runners.get(part.schedules!)?.failure
     if (failure === undefined || failure.id === saved.id) return failure?.message
     const nextMs = nextOf(definitionOf(saved), saved.afterMs) ?? Infinity

@@ -109,7 +109,7 @@ export class LogRunner {
     const { clock, maxSleepMs } = this.#context
     this.#cancel?.()
     this.#armedMs = this.#log.earliest?.dueMs ?? Infinity
-    if (this.#armedMs === Infinity || this.#isStopped || this.part.kind === 'adopted') return
+    if (this.#armedMs === Infinity || this.#isStopped) return
     const ms = Math.max(Math.min(this.#armedMs - clock.wallMs(), maxSleepMs), minMs)
     this.#cancel = clock.after(ms, () => this.#wake())
   }

@@ -25,8 +25,7 @@ const AGGREGATED_BY_MAX = /_oldest_message_age_seconds$|_drain_seconds$/
 
 /** Sums over the node's own log and the partitions that it leads. */
 function sumOf({ parts }: Topic, read: (part: TopicPart) => number): number {
-  const counted = parts.filter(({ kind }) => kind !== 'adopted')
-  return counted.reduce((sum, part) => sum + read(part), 0)
+  return parts.reduce((sum, part) => sum + read(part), 0)
 }
 
 const topicGauges: readonly MetricDefinition<Topic, TopicStats>[] = [

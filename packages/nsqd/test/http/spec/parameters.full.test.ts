@@ -21,7 +21,6 @@ const VALUES: Record<string, string> = {
   with: 'settings',
   with_channels: 'false',
   after: ID,
-  except: `${ID}-${ID}`,
   key: 'k',
   skip_if_taken: 'false',
   ttl: '1h',
@@ -103,8 +102,7 @@ test('every declared parameter is read through its parser in the table', async (
       if (name === 'unlisted') query.delete('channel')
       // A position belongs to one node, unless the topic is partitioned.
       // With a position, the request also says itself which messages the channel gets.
-      if (name === 'cluster' || name === 'request_id' || name === 'discard')
-        for (const other of ['from', 'except']) query.delete(other)
+      if (name === 'cluster' || name === 'request_id' || name === 'discard') query.delete('from')
       // The topic has no order, so a key would be refused first.
       if (route.path.endsWith('pub') && name !== 'key') query.delete('key')
       if (route.path === '/mpub' && name === 'key') query.set('key', '')

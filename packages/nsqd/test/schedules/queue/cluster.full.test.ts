@@ -6,7 +6,6 @@ import { SEED } from '@tsq/testing'
 
 import { QUEUE, World } from '../../cluster/growing/world.ts'
 import type { SimulatedMachine } from '../../support/simulated-machine.ts'
-import { statsOf } from '../../support/status.ts'
 import { runClusterScenario } from './cluster-scenario.ts'
 import { EVERY_SECOND, type Reply, YEARLY } from './lone-queue.ts'
 
@@ -82,36 +81,26 @@ test('schedules go on while their queue grows from one node to partitions', asyn
   await assertRanEverySecond(world, 40)
 })
 
-test('the schedules of a failed node wait for partitions, and do not return with the node', async () => {
+test('the schedules of a joining node outlast it, and one that is removed does not return with it', async () => {
   const world = await startWorld()
-  await set(world, world.a, 'a')
+  for (const id of 'ab') await set(world, world.a, id)
   await world.join()
   await world.destroyFirst()
-  await world.cluster.timeline.pass(30_000)
-  const failing = world.cluster.listening.flatMap((node) => statsOf(node).failing_schedules ?? [])
-  assert.match(failing[0]!.error, /until they have moved/)
-  assert.equal(
-    (await call(world, world.b, { op: 'unschedule', id: 'a' })).code,
-    'SCHEDULES_UNAVAILABLE',
-  )
-  await world.resume(world.a)
-  assert.deepEqual(await idsIn(world), ['a'])
-  assert.equal((await world.grow()).state, 'done')
-  await world.cluster.timeline.pass(10_000)
-  assert.deepEqual(await idsIn(world), ['a'])
   assert.equal((await call(world, world.b, { op: 'unschedule', id: 'a' })).result, 'removed')
-  assert.deepEqual(await idsIn(world), [])
+  await world.resume(world.a)
+  assert.deepEqual(await idsIn(world), ['b'])
 })
 
 test('a schedule is found in whichever partition its log has become', async () => {
   const world = await startWorld()
   await set(world, world.a, 'a')
-  await world.join()
-  await world.add(world.b, 1, 2, 3)
-  await world.add(world.c, 4, 5, 6)
-  assert.equal((await world.grow()).state, 'done')
+  await world.join(async () => {
+    await world.declare(world.b)
+    await world.add(world.b, 1, 2, 3)
+  })
+  await world.cluster.timeline.pass(10_000)
   const { layout } = world.process(2).coordinator.catalog.get('q')!
-  assert.equal(layout!.retired!.length, 2)
+  assert.equal(layout!.retired?.length, 1)
   assert.equal(await set(world, world.b, 'a'), 'unchanged')
   assert.equal(await set(world, world.c, 'b'), 'added')
   assert.deepEqual(await idsIn(world), ['a', 'b'])
@@ -125,10 +114,8 @@ test('a schedule is found in whichever partition its log has become', async () =
   assert.deepEqual(await idsIn(world), ['a', 'b'])
 })
 
-test('a replicated queue without partitions takes no first schedule', async () => {
+test('a queue that has just joined a cluster takes its first schedule', async () => {
   const world = await startWorld()
   await world.join()
-  assert.equal(await set(world, world.b, 'a'), 'SCHEDULES_UNAVAILABLE')
-  await world.grow()
   assert.equal(await set(world, world.b, 'a'), 'added')
 })

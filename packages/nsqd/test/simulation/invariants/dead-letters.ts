@@ -5,8 +5,8 @@ import type { Model } from '../model/model.ts'
 export const DEAD_LETTER_INVARIANTS: Readonly<
   Record<string, (tracked: ExpectedMessage, model: Model) => boolean>
 > = {
-  'only a message that reached max_attempts is dead-lettered': ({ maxDeadLetters, message }) =>
-    maxDeadLetters > 0 || message.isContested,
+  'only a message that reached max_attempts is dead-lettered': ({ maxDeadLetters }) =>
+    maxDeadLetters > 0,
 
   'a message is dead-lettered once': ({ maxDeadLetters, deadLetters }, { isClean }) =>
     !isClean || deadLetters.size <= maxDeadLetters,

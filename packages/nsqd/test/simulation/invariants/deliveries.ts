@@ -33,18 +33,17 @@ export const DELIVERY_INVARIANTS: Readonly<
 
   'a finished message is not redelivered': ({ tracked }) => tracked?.isAllowed !== false,
 
-  'a message is in flight to one subscriber of a channel at most': ({ tracked, message, nowMs }) =>
-    tracked?.holder === undefined || tracked.deadlineMs <= nowMs || message.isContested,
+  'a message is in flight to one subscriber of a channel at most': ({ tracked, nowMs }) =>
+    tracked?.holder === undefined || tracked.deadlineMs <= nowMs,
 
   'no consumer has more in flight than its ready count': ({ connectionModel, nowMs }) =>
     connectionModel.hasLeft || connectionModel.hasRoom(nowMs),
 
-  'a deferred message is not delivered early': ({ tracked, message, nowMs }, { clockForwardMs }) =>
-    tracked === undefined || message.isContested || nowMs + clockForwardMs + 1 >= tracked.dueMs,
+  'a deferred message is not delivered early': ({ tracked, nowMs }, { clockForwardMs }) =>
+    tracked === undefined || nowMs + clockForwardMs + 1 >= tracked.dueMs,
 
   'attempts are counted': ({ tracked, message, attempts }, model) =>
     tracked === undefined ||
-    message.isContested ||
     (attempts > tracked.durableAttempts && attempts <= tracked.attempts + 1) ||
     // With `max_attempts`, a delivery that nsqd itself cut short does not count.
     (tracked.wasInterrupted &&

@@ -61,7 +61,7 @@ export async function checkStallsNamed(sim: Simulation): Promise<void> {
 export function checkDiscardsNamed(sim: Simulation): void {
   const { model } = sim
   const [process] = running(sim)
-  if (process === undefined || sim.replicaStreams !== undefined) return
+  if (process === undefined) return
   for (const { topic, tracked } of model.channels) {
     const isDiscarded = [...tracked.values()].some(
       (one) =>

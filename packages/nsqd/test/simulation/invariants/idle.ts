@@ -12,7 +12,7 @@ const KEPT = 'kept' as ChannelName
 export const IDLE_INVARIANTS: Readonly<Record<string, (sim: Simulation) => string | undefined>> = {
   'published = waiting + in flight + deferred + settled': (sim) =>
     ofChannels(sim, (channel, topicModel, model) => {
-      const held = sim.machines[0]!.process!.broker.find(topicModel.topic)!.stats().depth
+      const held = sim.machines[0].process!.broker.find(topicModel.topic)!.stats().depth
       const count = countUnfinished(channel) + held
       let min = 0
       let max = topicModel.countForOthers(channel.name) + unsyncedDeadLetters(sim, model)
@@ -27,7 +27,7 @@ export const IDLE_INVARIANTS: Readonly<Record<string, (sim: Simulation) => strin
   'a message is in its channel or among the dead letters': (sim) =>
     ofChannels(sim, (channel, { topic }, model) => {
       if (!sim.model.isClean || model.mayHaveExtraMessages) return undefined
-      const { broker } = sim.machines[0]!.process!
+      const { broker } = sim.machines[0].process!
       const kept = broker.find(deadTopicName(topic, channel.name)!)?.channels.get(KEPT)
       if (kept === undefined) return undefined
       let max = unsyncedDeadLetters(sim, model)
@@ -69,7 +69,7 @@ export const IDLE_INVARIANTS: Readonly<Record<string, (sim: Simulation) => strin
 /** With `--ack-after=fsync`, a message stays in its channel until its dead letter is synced. */
 function unsyncedDeadLetters(sim: Simulation, { topic, name }: ChannelModel): number {
   const dead = deadTopicName(topic, name)
-  const log = dead && sim.machines[0]!.process!.broker.find(dead)?.own.log
+  const log = dead && sim.machines[0].process!.broker.find(dead)?.own.log
   return log?.countBetween(log.ackedSequence, log.committedSequence) ?? 0
 }
 
@@ -77,9 +77,7 @@ function ofChannels(
   sim: Simulation,
   check: (channel: Channel, topicModel: TopicModel, model: ChannelModel) => string | undefined,
 ): string | undefined {
-  // With several nodes a message may be at two of them for a while.
-  if (sim.replicaStreams !== undefined) return undefined
-  const broker = sim.machines[0]!.process?.broker
+  const broker = sim.machines[0].process?.broker
   for (const topicModel of sim.model.topics) {
     for (const channel of broker?.find(topicModel.topic)?.channels.values() ?? []) {
       const problem = check(channel, topicModel, sim.model.channel(topicModel.topic, channel.name))

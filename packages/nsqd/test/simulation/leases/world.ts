@@ -90,7 +90,6 @@ export class World {
         tailBytes: 2 * 1024 * 1024,
       },
       maxHeld: 100_000,
-      link: undefined,
       onBug: (text) => this.ledger.check(false, 'nsqd has no internal error', text),
     })
     return this.process

@@ -58,12 +58,12 @@ export class ConnectionModel {
     this.nodeId = nodeId
   }
 
-  /** Whether it may get another message. Messages that timed out, or that another node adopted, do not count. */
+  /** Whether it may get another message. Messages that timed out do not count. */
   hasRoom(nowMs: number): boolean {
     if (this.held.size < this.readyCount) return true
     let inFlight = 0
-    for (const { deadlineMs, message } of this.held) {
-      if (deadlineMs > nowMs && !message.isContested) inFlight += 1
+    for (const { deadlineMs } of this.held) {
+      if (deadlineMs > nowMs) inFlight += 1
     }
     return inFlight < this.readyCount
   }

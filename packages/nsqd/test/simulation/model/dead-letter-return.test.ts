@@ -17,7 +17,6 @@ function makeModel(): Model {
   const rules = { orders: { ...NO_RULES, maxAttempts: 1 }, Mails: NO_RULES }
   const settings = {
     ...settingsOf(new Random(1)),
-    nodes: 1,
     expectedAckAfter: 'write',
     rules,
   } as const
@@ -64,7 +63,6 @@ function cutPower(model: Model, keeps: boolean): void {
   model.crashed(NODE, {
     keeps: () => keeps,
     isPowerCut: true,
-    isContested: false,
     durableMs: -Infinity,
     operatorDurableMs: -Infinity,
     keepsDeadLetters: true,

@@ -65,7 +65,7 @@ export class DeadLetters {
       return
     }
     if (tracked.settledMs === undefined) tracked.settle(model.nowMs)
-    // After a power cut or an adoption, the channel may not know that the message was dead-lettered.
+    // After a power cut, the channel may not know that the message was dead-lettered.
     if (!model.isClean) tracked.mayBeRedelivered = true
   }
 

@@ -62,7 +62,7 @@ export class ExpectedMessage {
   }
 
   get isAllowed(): boolean {
-    return this.settledMs === undefined || this.mayBeRedelivered || this.message.isContested
+    return this.settledMs === undefined || this.mayBeRedelivered
   }
 
   /** Whether it may have been dead-lettered. */
@@ -76,8 +76,7 @@ export class ExpectedMessage {
       this.isExhausted = true
       this.maxDeadLetters += 1
     }
-    // A node that is unaware of being adopted redelivers messages that were finished on the adopter.
-    if (!this.message.isContested) this.settledMs = undefined
+    this.settledMs = undefined
     this.mayBeRedelivered = false
     // If it was cancelled, a power cut has undone that.
     this.isCancelled = false

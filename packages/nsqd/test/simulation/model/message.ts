@@ -28,8 +28,6 @@ export interface Message {
   ackedMs: number
   /** A failure occurred that its durability guarantee does not cover. */
   mayBeLost: boolean
-  /** Two nodes may deliver it: one that was cut off, and the one that adopted its replica stream. */
-  isContested: boolean
   /** Set once an operator's request may have cancelled it in some channel. */
   cancellation: 'possible' | 'confirmed' | undefined
   /** Whether a cancellation has freed its publish id. */
@@ -74,7 +72,6 @@ export function makeMessage(
     outcome: 'open',
     ackedMs: 0,
     mayBeLost: false,
-    isContested: false,
     cancellation: undefined,
     isIdFree: false,
     id: undefined,
@@ -103,7 +100,6 @@ export function returnedMessage(
     outcome: 'open',
     ackedMs: 0,
     mayBeLost: false,
-    isContested: false,
     cancellation: undefined,
     isIdFree: false,
     id,

@@ -23,8 +23,6 @@ export interface SurvivingState {
   readonly keeps: (message: Message) => boolean
   /** Whether checkpoints may be damaged. Such a channel begins with the oldest message. */
   readonly isPowerCut: boolean
-  /** Whether another node may deliver its messages as well. */
-  readonly isContested: boolean
   /** Changes to messages up to this time survive. */
   readonly durableMs: number
   /** Operators' changes up to this time survive. */
@@ -48,7 +46,7 @@ export class Model {
   /** How far it was set back in total. */
   clockBackMs = 0
   /**
-   * True until a disk failure, power cut or adoption allows nsqd to store a repeated publish or a dead letter twice.
+   * True until a disk failure or a power cut allows nsqd to store a repeated publish or a dead letter twice.
    */
   isClean: boolean
   /** Whether a disk is small or was full, so that retained history may have been deleted. */
@@ -56,24 +54,20 @@ export class Model {
   deliveries = 0
   /** The final drain has begun, which removes all rate limits. */
   isEnding = false
-  /** Whether nodes start new logs after their backlog is adopted. */
-  readonly isReplicated: boolean
   /** The longest time that TOUCH can keep a message in flight. */
   readonly maxMsgTimeoutMs: number
   readonly messages = new Map<string, Message>()
   readonly keys = new Keys()
   readonly deadLetters = new DeadLetters(this)
-  #isPartitioned = false
   readonly #byId = new Map<string, Message>()
   readonly #channels = new Map<string, ChannelModel>()
   readonly #topics = new Map<string, TopicModel>()
   readonly #now: () => number
   readonly #rules: Readonly<Record<string, Rules>>
 
-  constructor({ nodes, expectedAckAfter, rules, options, disk }: Settings, now: () => number) {
+  constructor({ expectedAckAfter, rules, options, disk }: Settings, now: () => number) {
     this.maxMsgTimeoutMs = options.maxMsgTimeoutMs!
-    this.isReplicated = nodes > 1
-    this.isClean = nodes === 1 && expectedAckAfter !== 'memory' && disk.totalBytes === Infinity
+    this.isClean = expectedAckAfter !== 'memory' && disk.totalBytes === Infinity
     this.hasLostHistory = disk.totalBytes < Infinity
     this.#rules = rules
     this.#now = now
@@ -90,12 +84,6 @@ export class Model {
 
   violate(invariant: string, detail: string): void {
     this.violation ??= { invariant, detail }
-  }
-
-  /** During a network partition, two nodes may deliver the same messages. */
-  set isPartitioned(isPartitioned: boolean) {
-    this.#isPartitioned = isPartitioned
-    if (isPartitioned) for (const message of this.messages.values()) message.isContested = true
   }
 
   get channels(): Iterable<ChannelModel> {
@@ -224,7 +212,6 @@ export class Model {
   published(message: Message, nodeId: number): void {
     message.nodeId = nodeId
     message.publishedMs = this.#now()
-    message.isContested = this.#isPartitioned
     message.dueMs = message.delayMs > 0 ? this.#now() + message.delayMs : 0
     this.messages.set(message.name, message)
     this.keys.add(message)
@@ -388,15 +375,6 @@ export class Model {
     }
   }
 
-  /** Whether a publish to this node since `sinceMs` still awaits its response. */
-  hasUnansweredPublish(nodeId: number, sinceMs: number): boolean {
-    for (const message of this.messages.values()) {
-      const isRecent = message.nodeId === nodeId && message.publishedMs >= sinceMs
-      if (isRecent && message.outcome === 'open') return true
-    }
-    return false
-  }
-
   // ---- Channels -------------------------------------------------------------------------------------------------
 
   channelCreated(nodeId: number, topic: string, name: string): void {
@@ -506,8 +484,7 @@ export class Model {
 
   /** The node's process has died. */
   crashed(nodeId: number, surviving: SurvivingState): void {
-    const { keeps, isPowerCut, isContested, durableMs, operatorDurableMs, keepsDeadLetters } =
-      surviving
+    const { keeps, isPowerCut, durableMs, operatorDurableMs, keepsDeadLetters } = surviving
     const interruption = {
       isPowerCut,
       durableMs,
@@ -517,7 +494,6 @@ export class Model {
     for (const message of this.messages.values()) {
       if (message.nodeId !== nodeId) continue
       if (!keeps(message)) message.mayBeLost = true
-      if (isContested) message.isContested = true
     }
     for (const channel of this.#channels.values()) {
       const isSeekDurable = channel.lastSeekMs <= operatorDurableMs
@@ -588,7 +564,6 @@ function expectedOf(
   tracked: ExpectedMessage | undefined,
   nowMs: number,
 ): Reply['expected'] {
-  if (tracked?.message.isContested === true) return 'either'
   if (tracked?.holder !== connectionModel) return 'refused'
   return tracked.deadlineMs > nowMs ? 'accepted' : 'either'
 }

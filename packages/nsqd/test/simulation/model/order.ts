@@ -46,24 +46,17 @@ export function isInKeyOrder(delivery: Delivery, model: Model): boolean {
   })
 }
 
-/** The channel's other messages with the same key. Each log is ordered separately. */
+/** The channel's other messages with the same key. */
 function others(
   { message, connectionModel, topicModel }: Delivery,
   model: Model,
 ): ExpectedMessage[] {
-  if (topicModel.orderedMs === Infinity || message.key === undefined || message.isContested)
-    return []
+  if (topicModel.orderedMs === Infinity || message.key === undefined) return []
   const all: ExpectedMessage[] = []
   for (const other of model.keys.sameKey(message)) {
-    if (other === message || !isSameLog(other, message, model)) continue
+    if (other === message) continue
     const tracked = connectionModel.channel!.tracked.get(other)
     if (tracked !== undefined) all.push(tracked)
   }
   return all
-}
-
-function isSameLog(one: Message, other: Message, { isReplicated }: Model): boolean {
-  if (!isReplicated) return true
-  const isSameInstant = one.publishedMs === other.publishedMs
-  return one.nodeId === other.nodeId && isSameInstant && !one.isContested
 }

@@ -1,7 +1,7 @@
 import type { Message } from './message.ts'
 import { ExpectedMessage } from './expected-message.ts'
 
-/** The expected state of a channel, across all nodes. */
+/** The expected state of a channel. */
 export class ChannelModel {
   readonly topic: string
   readonly name: string

@@ -40,7 +40,7 @@ export const CLIENT_OPERATIONS: Operations = {
 
   'publish again': {
     weight: 10,
-    appliesTo: ({ nodes, rules }) => nodes === 1 && Object.values(rules).some((one) => one.dedupes),
+    appliesTo: ({ rules }) => Object.values(rules).some((one) => one.dedupes),
     run: onClients(isProducer, (client, sim, random) => {
       const { model } = sim
       // Otherwise it may be stored twice.

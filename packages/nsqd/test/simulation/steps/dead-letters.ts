@@ -37,8 +37,8 @@ interface Chosen {
   readonly how: string
 }
 
-const hasDeadLetters = ({ nodes, rules }: Settings): boolean =>
-  nodes === 1 && Object.values(rules).some(({ maxAttempts }) => maxAttempts < Infinity)
+const hasDeadLetters = ({ rules }: Settings): boolean =>
+  Object.values(rules).some(({ maxAttempts }) => maxAttempts < Infinity)
 
 /** Connects all clients, which requeue every message until it is dead-lettered. Returns the number of deliveries. */
 async function failAll(sim: Simulation): Promise<number> {
@@ -62,7 +62,7 @@ export const DEAD_LETTER_OPERATIONS: Operations = {
     appliesTo: hasDeadLetters,
     run: async (sim) => {
       const count = await failAll(sim)
-      sim.kill(sim.machines[0]!, KILLED)
+      sim.kill(sim.machines[0], KILLED)
       await sim.advance(0)
       return `all clients connect and requeue ${count} deliveries, and the process is killed`
     },
@@ -74,7 +74,7 @@ export const DEAD_LETTER_OPERATIONS: Operations = {
     run: async (sim, random) => {
       const count = await failAll(sim)
       const refused = `all clients connect and requeue ${count} deliveries`
-      const machine = sim.machines[0]!
+      const machine = sim.machines[0]
       const broker = machine.process?.broker
       const limited = TOPICS.filter((name) => sim.model.rulesOf(name).maxAttempts < Infinity)
       const topic = broker?.find(random.pick(limited))
@@ -164,7 +164,7 @@ function returnDeadLetters(
     deadLetters.slice(0, ids.length),
     ids,
   )
-  sim.request(sim.machines[0]!, response, (taken) => deadLetterReturn.answered(taken))
+  sim.request(sim.machines[0], response, (taken) => deadLetterReturn.answered(taken))
   // As after a kill, a shutdown may keep the dead letters although it has republished their messages.
   response.catch((error: unknown) => {
     if (error instanceof NotDurable) owner.mayHaveExtraMessages = true

@@ -4,7 +4,7 @@ import type { Random } from '@tsq/testing'
 import { type Crash, KILLED, type Machine } from '../system/machine.ts'
 import type { Process } from '../system/process.ts'
 import type { Simulation } from '../system/simulation.ts'
-import { isSingleNode, type Operation, type Operations } from './operation.ts'
+import { type Operation, type Operations } from './operation.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -35,7 +35,7 @@ export const FAULTS: Operations = {
       for (const { process } of sim.machines) {
         if (process?.isRunning === true) process.broker.compactor.reclaim(Infinity)
       }
-      return `${ms} ms pass, and all nodes compact as if their disks were nearly full`
+      return `${ms} ms pass, and the node compacts as if its disk were nearly full`
     },
   },
 
@@ -78,7 +78,8 @@ export const FAULTS: Operations = {
       const { process } = machine
       const ms = random.pick([100, 5_000, 70_000])
       process.clock.pauseFor(Infinity)
-      await sim.whilePartitioned(machine, () => sim.advance(ms))
+      await sim.advance(ms)
+      machine.lastFaultMs = Math.max(machine.lastFaultMs, sim.nowMs)
       process.clock.resume()
       return `stalls for ${ms} ms`
     }),
@@ -95,7 +96,6 @@ export const FAULTS: Operations = {
 
   'a disk fails': {
     weight: 2,
-    appliesTo: isSingleNode,
     run: onNode((machine, sim, random) => {
       const call = random.pick(['writev', 'syncLater', 'replace', 'append'] as const)
       machine.process.disk.fail(call, inputOutput)
@@ -107,7 +107,6 @@ export const FAULTS: Operations = {
 
   'a disk is full': {
     weight: 2,
-    appliesTo: isSingleNode,
     run: onNode((machine, { model }, random) => {
       const { disk } = machine.process
       model.isClean = false
@@ -121,7 +120,6 @@ export const FAULTS: Operations = {
 
   'a disk works again': {
     weight: 5,
-    appliesTo: isSingleNode,
     run: onNode((machine, sim) => {
       if (machine.lastFaultMs !== Infinity) return undefined
       machine.process.disk.heal()
@@ -132,7 +130,6 @@ export const FAULTS: Operations = {
 
   'a disk ignores syncs': {
     weight: 1,
-    appliesTo: isSingleNode,
     run: onNode((machine) => {
       machine.process.disk.ignoresSyncs = true
       machine.hasIgnoredSyncs = true

@@ -27,9 +27,6 @@ export interface Operation {
 
 export type Operations = Readonly<Record<string, Operation>>
 
-export const isSingleNode = ({ nodes }: Settings): boolean => nodes === 1
-export const isReplicated = ({ nodes }: Settings): boolean => nodes > 1
-
 /** Picks one client, or many in a scenario with thousands. */
 function pickClients(clients: readonly Client[], sim: Simulation, random: Random): Client[] {
   const count = Math.min(random.between(1, sim.settings.clientsPerStep), clients.length)

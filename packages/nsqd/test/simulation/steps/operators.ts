@@ -16,14 +16,14 @@ import { nameIn } from '../model/message.ts'
 import { KILLED } from '../system/machine.ts'
 import { ORDERED, TOPICS, UNORDERED } from '../system/settings.ts'
 import type { Simulation } from '../system/simulation.ts'
-import { isSingleNode, type Operation, type Operations } from './operation.ts'
+import { type Operation, type Operations } from './operation.ts'
 
 /** Applies `act` to a random topic, as an HTTP request would. */
 function onTopic(
   act: (topic: Topic, nodeId: number, sim: Simulation, random: Random) => string | undefined,
 ): Operation['run'] {
   return (sim, random) => {
-    const { process, nodeId } = sim.machines[0]!
+    const { process, nodeId } = sim.machines[0]
     const topic = process?.broker.find(random.pick(TOPICS))
     if (topic === undefined) return undefined
     const what = act(topic, nodeId, sim, random)
@@ -46,7 +46,6 @@ const NAMES = ['a', 'b', 'late'] as const
 export const OPERATOR_OPERATIONS: Operations = {
   'create a channel': {
     weight: 2,
-    appliesTo: isSingleNode,
     run: onTopic((topic, nodeId, sim, random) => {
       const name = random.pick(NAMES)
       if (topic.channels.has(name as ChannelName)) return undefined
@@ -58,7 +57,6 @@ export const OPERATOR_OPERATIONS: Operations = {
 
   'delete a channel': {
     weight: 1,
-    appliesTo: isSingleNode,
     run: onChannel((channel, topic, nodeId, sim) => {
       sim.model.channelDeleted(nodeId, topic.name, channel.name)
       topic.deleteChannel(channel.name)
@@ -68,7 +66,6 @@ export const OPERATOR_OPERATIONS: Operations = {
 
   'empty a channel': {
     weight: 1,
-    appliesTo: isSingleNode,
     run: onChannel((channel, topic, nodeId, sim) => {
       sim.model.emptied(nodeId, topic.name, channel.name)
       topic.emptyChannel(channel)
@@ -78,7 +75,6 @@ export const OPERATOR_OPERATIONS: Operations = {
 
   'seek a channel': {
     weight: 3,
-    appliesTo: isSingleNode,
     run: onTopic((topic, nodeId, sim, random) => {
       const channel = topic.channels.get(random.pick(NAMES) as ChannelName)
       if (channel === undefined) return undefined
@@ -92,9 +88,8 @@ export const OPERATOR_OPERATIONS: Operations = {
 
   'seek a channel to the end, and kill the process': {
     weight: 1,
-    appliesTo: isSingleNode,
     run: async (sim, random) => {
-      const machine = sim.machines[0]!
+      const machine = sim.machines[0]
       const topic = machine.process?.broker.find(random.pick(TOPICS))
       const channel = topic?.channels.get(random.pick(NAMES) as ChannelName)
       if (topic === undefined || channel === undefined) return undefined
@@ -109,7 +104,6 @@ export const OPERATOR_OPERATIONS: Operations = {
 
   'pause or unpause a channel': {
     weight: 3,
-    appliesTo: isSingleNode,
     run: onChannel((channel, topic, nodeId, sim) => {
       const isPaused = !channel.isPaused
       const topicModel = sim.model.topicModel(nodeId, topic.name)
@@ -122,9 +116,8 @@ export const OPERATOR_OPERATIONS: Operations = {
 
   'cancel a message': {
     weight: 5,
-    appliesTo: isSingleNode,
     run: async (sim, random) => {
-      const machine = sim.machines[0]!
+      const machine = sim.machines[0]
       const { model } = sim
       const topic = machine.process?.broker.find(random.pick(TOPICS))
       const channel = topic?.channels.get(random.pick(NAMES) as ChannelName)
@@ -157,14 +150,13 @@ export const OPERATOR_OPERATIONS: Operations = {
 
   'order by key or not': {
     weight: 5,
-    appliesTo: ({ nodes, rules }) =>
-      nodes === 1 && Object.values(rules).some((one) => one.isOrdered),
+    appliesTo: ({ rules }) => Object.values(rules).some((one) => one.isOrdered),
     run: async (sim, random) => {
       // Messages in flight must be settled before ordering is turned on.
       for (const client of sim.clients) sim.connect(client)
       await sim.settle()
       const { model, clients, machines } = sim
-      const { process, nodeId, hasIgnoredSyncs } = machines[0]!
+      const { process, nodeId, hasIgnoredSyncs } = machines[0]
       const ordered = TOPICS.filter((name) => model.rulesOf(name).isOrdered)
       const topic = process?.broker.find(random.pick(ordered))
       // A power cut could lose all settings.
@@ -182,7 +174,6 @@ export const OPERATOR_OPERATIONS: Operations = {
 
   'pause or unpause a topic': {
     weight: 3,
-    appliesTo: isSingleNode,
     run: onTopic((topic, nodeId, sim) => {
       const isPaused = !topic.isPaused
       sim.model.topicPaused(nodeId, topic.name, isPaused)

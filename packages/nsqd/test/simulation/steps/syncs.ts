@@ -3,7 +3,7 @@ import { HARSHEST_CUT, syncedWithinMs } from '@tsq/broker/testing'
 import { KILLED } from '../system/machine.ts'
 import { TOPICS } from '../system/settings.ts'
 import { CLIENT_OPERATIONS } from './clients.ts'
-import { isSingleNode, type Operations } from './operation.ts'
+import { type Operations } from './operation.ts'
 
 /** Steps that aim at a sync in progress, or at its deadline. */
 export const SYNC_OPERATIONS: Operations = {
@@ -14,7 +14,7 @@ export const SYNC_OPERATIONS: Operations = {
       const { options, disk } = sim.settings
       const ms = syncedWithinMs(options.syncTimeoutMs, disk.maxLatencyMs) + 1
       await sim.advance(ms)
-      sim.kill(sim.machines[0]!, {
+      sim.kill(sim.machines[0], {
         ...KILLED,
         afterPowerCut: (files) => files.afterPowerCut(HARSHEST_CUT),
       })
@@ -25,11 +25,10 @@ export const SYNC_OPERATIONS: Operations = {
 
   'delete a topic and create it again': {
     weight: 1.5,
-    appliesTo: isSingleNode,
     run: async (sim, random, number) => {
       const published = await CLIENT_OPERATIONS['publish']!.run(sim, random, number)
       await sim.advance(random.pick([0, 0, sim.settings.options.syncTimeoutMs]))
-      const machine = sim.machines[0]!
+      const machine = sim.machines[0]
       const { process, nodeId, hasIgnoredSyncs, totalBytes } = machine
       const name = random.pick(TOPICS)
       // The model needs the new topic to get its settings, and cannot follow dead letters that outlive their topic.

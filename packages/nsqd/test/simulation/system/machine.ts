@@ -1,14 +1,12 @@
 import { MemoryFiles, ManualClock } from '@tsq/broker'
-import type { MemoryStreams, StreamLink } from '@tsq/cluster/testing'
 
-import type { NsqdOptions } from '../../../src/options/options.ts'
 import type { Process } from './process.ts'
 
 /** The longest time between a change and its checkpoint. */
 const CHECKPOINT_MS = 3_000
 
-/** How long a node needs to write its backlog after a disk or NATS recovers. */
-export const RECOVERY_MS = 11_000
+/** How long a node needs to write its backlog after a disk recovers. */
+const RECOVERY_MS = 11_000
 
 /** What happens when the process of a machine dies. */
 export interface Crash {
@@ -22,13 +20,6 @@ export interface Crash {
 
 export const KILLED: Crash = { afterPowerCut: undefined, downMs: 0 }
 
-/** What an operator has changed on the command line of a replicated node. */
-export interface Flags extends Partial<
-  Pick<NsqdOptions, 'nodeId' | 'ackAfter' | 'replicatedTopics'>
-> {
-  readonly nats?: MemoryStreams | 'off'
-}
-
 /** A machine and its disk, which outlive its processes. */
 export class Machine {
   readonly nodeId: number
@@ -36,14 +27,10 @@ export class Machine {
   /** The size of its disk. */
   totalBytes = Infinity
   process: Process | undefined
-  link: StreamLink | undefined
   crash = KILLED
-  flags: Flags = {}
-  /** An earlier copy of its disk. */
-  backup: MemoryFiles | undefined
   /** When the next process starts; undefined while one runs. */
   startsMs: number | undefined
-  /** When its process was last stalled, or its disk or NATS last failed. */
+  /** When its process was last stalled, or its disk last failed. */
   lastFaultMs = -Infinity
   /** Whether syncs reported success without taking effect. */
   hasIgnoredSyncs = false

@@ -1,7 +1,5 @@
 import { Broker, type MemoryFiles } from '@tsq/broker'
 import { seededLatency } from '@tsq/broker/testing'
-import type { Replication } from '@tsq/cluster'
-import { replicationOver, type StreamLink } from '@tsq/cluster/testing'
 import { ConnectionMemory, type Logger, withDefaults } from '@tsq/daemon'
 import { Random } from '@tsq/testing'
 import { START_WALL_MS, SteppedClock, type Timeline } from '@tsq/testing/simulation'
@@ -14,9 +12,6 @@ import { Disk, type Volume } from './disk.ts'
 
 export const DATA_PATH = '/data'
 
-const MIB = 1024 * 1024
-/** A node may be lost right after a graceful shutdown. The end of a scenario waits for its adoption. */
-const ADOPT_STOPPED_AFTER_MS = 30_000
 const DEFAULTS = withDefaults(nsqdOptions, {}, nsqdRules)
 
 /** What a process is started with. */
@@ -30,8 +25,6 @@ export interface ProcessOptions {
   readonly seed: number
   readonly options: Partial<NsqdOptions>
   readonly maxHeld: number
-  /** Undefined if topics are not replicated. */
-  readonly link: StreamLink | undefined
   /** The process dies after this many disk changes. */
   readonly dieAfter?: readonly [calls: number, share: number]
   /** Called for log lines that indicate a bug. */
@@ -47,22 +40,19 @@ export class Process {
   readonly disk: Disk
   readonly memory: ConnectionMemory
   readonly broker: Broker
-  readonly replication: Replication | undefined
   readonly flow: FlowMonitor
   readonly name: string
   readonly startedMs: number
   /** The topics for which clients have been sent a refusal, until that has been checked. */
   readonly refusedTopics = new Set<string>()
   readonly #sessions: Sessions
-  readonly #link: StreamLink | undefined
 
   /** @throws {ProcessDied} when it dies in its start. */
   constructor(start: ProcessOptions) {
-    const { nodeId, files, link, timeline } = start
+    const { nodeId, files, timeline } = start
     this.nodeId = nodeId
     this.name = `node${nodeId}`
     this.startedMs = timeline.now
-    this.#link = link
     // Time 0 means "never", so no process may run at it.
     const skewMs = start.wallMs - START_WALL_MS - timeline.now
     this.clock = new SteppedClock(timeline, skewMs, timeline.now - 1)
@@ -76,16 +66,6 @@ export class Process {
     })
     // Not validated: limits below the minimum make more happen in a short scenario.
     const options = { ...DEFAULTS, ...start.options, nodeId, dataPath: DATA_PATH }
-    const node = {
-      nodeId,
-      files: this.disk,
-      logger,
-      dataPath: DATA_PATH,
-      maxRecordBytes: MIB,
-      replicatedTopics: options.replicatedTopics,
-      adoptStoppedAfterMs: ADOPT_STOPPED_AFTER_MS,
-    }
-    this.replication = link && replicationOver(link, node)
     const random = new Random(start.seed)
     this.broker = new Broker(
       { ...options, prefersNear: false },
@@ -94,7 +74,6 @@ export class Process {
         clock: this.clock,
         random: () => random.next(),
         logger,
-        replicator: this.replication?.replicator,
       },
     )
     Object.assign(this.broker.channelLimits, { maxHeld: start.maxHeld })
@@ -102,7 +81,6 @@ export class Process {
     this.flow = new FlowMonitor(this.broker)
     const { refusals } = this.flow
     this.#sessions = sessionsFor(this.broker, { options, logger, refusals, memory: this.memory })
-    this.replication?.start(this.broker).catch(() => undefined)
   }
 
   /** Neither dead nor stalled. */
@@ -118,18 +96,15 @@ export class Process {
   die(): void {
     this.isDead = this.clock.isDead = true
     this.disk.end()
-    if (this.#link !== undefined) this.#link.isCut = true
   }
 
   /** Shuts down gracefully, as nsqd does. */
   async stop(): Promise<void> {
     this.isStopping = true
     this.flow.close()
-    this.replication?.beginStop()
     this.broker.turn.run()
     await this.#sessions.close()
     await this.broker.close()
-    await this.replication?.stop(false)
   }
 }
 

@@ -45,8 +45,6 @@ export interface DiskSettings {
 
 /** The configuration of a scenario. */
 export interface Settings {
-  /** With more than one, topics are replicated. */
-  readonly nodes: number
   readonly producers: number
   readonly consumers: readonly Subscription[]
   /** The most clients that one step involves. */
@@ -67,25 +65,22 @@ export const MAX_ATTEMPTS = 3
 /** The longest time that a message is deferred. */
 export const MAX_DELAY_MS = 20_000
 
-/** The fractions of scenarios that are replicated, and that have thousands of clients. */
-const REPLICATED = 0.08
+/** The fraction of scenarios that have thousands of clients. */
 const LARGE = 0.005
 
 export function settingsOf(random: Random): Settings {
-  const isReplicated = random.chance(REPLICATED)
-  const isLarge = !isReplicated && random.chance(LARGE)
+  // Without this draw, the seeds that tests name would give other scenarios.
+  random.next()
+  const isLarge = random.chance(LARGE)
   const consumers = isLarge ? random.between(1_000, 3_000) : random.between(1, 6)
   const producers = isLarge ? 100 : random.between(1, 3)
   const subscriptions = Array.from({ length: consumers }, () => subscriptionOf(random))
   const ackAfter = random.pick(['write', 'write', 'fsync', 'memory'] as const)
   return {
-    nodes: isReplicated ? 3 : 1,
     producers,
     consumers: subscriptions,
     clientsPerStep: isLarge ? 500 : 1,
-    rules: Object.fromEntries(
-      TOPICS.map((topic) => [topic, rulesOf(random, isReplicated, isLarge)]),
-    ),
+    rules: Object.fromEntries(TOPICS.map((topic) => [topic, rulesOf(random, isLarge)])),
     options: {
       ackAfter,
       maxBytesPerFile: random.pick([1_000, 10_000, 1_000_000]),
@@ -101,15 +96,15 @@ export function settingsOf(random: Random): Settings {
     maxHeld: random.pick([2, 5, 100_000]),
     expectedAckAfter: ackAfter,
     disk: {
-      maxLatencyMs: random.pick(isReplicated ? [0, 20] : [0, 20, 500, 5_000]),
-      totalBytes: !isReplicated && random.chance(0.1) ? 200_000 : Infinity,
-      hasJournal: !isReplicated && ackAfter !== 'fsync' && random.chance(0.7),
+      maxLatencyMs: random.pick([0, 20, 500, 5_000]),
+      totalBytes: random.chance(0.1) ? 200_000 : Infinity,
+      hasJournal: ackAfter !== 'fsync' && random.chance(0.7),
     },
   }
 }
 
-/** Picks up to two settings. Replicated scenarios get no `max_depth` or `rate`, which apply per node. */
-function rulesOf(random: Random, isReplicated: boolean, isLarge: boolean): Rules {
+/** Picks up to two settings. */
+function rulesOf(random: Random, isLarge: boolean): Rules {
   const some: Partial<Rules>[] = [
     { dedupes: true },
     { retains: true },
@@ -118,7 +113,7 @@ function rulesOf(random: Random, isReplicated: boolean, isLarge: boolean): Rules
   ]
   // The ordering check is too slow with thousands of clients.
   if (!isLarge) some.push({ isOrdered: true }, { isOrdered: true })
-  if (!isReplicated) some.push({ maxDepth: random.pick([1, 20]) }, { rate: random.pick([5, 100]) })
+  some.push({ maxDepth: random.pick([1, 20]) }, { rate: random.pick([5, 100]) })
   const count = random.pick([0, 0, 1, 1, 2])
   const chosen = Array.from({ length: count }, () => random.pick(some))
   return Object.assign({}, NO_RULES, ...chosen) as Rules

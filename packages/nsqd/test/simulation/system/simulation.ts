@@ -1,7 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 
-import { NotDurable, PublishFailure, type TopicRule } from '@tsq/broker'
-import { StreamLink } from '@tsq/cluster/testing'
+import { NotDurable, PublishFailure } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 import { START_WALL_MS, Timeline } from '@tsq/testing/simulation'
@@ -12,29 +11,26 @@ import { Model } from '../model/model.ts'
 import { Client } from './client.ts'
 import { Connection } from './connection.ts'
 import { ProcessDied } from './disk.ts'
-import { LossyStreams } from './lossy-streams.ts'
-import { type Crash, KILLED, Machine, RECOVERY_MS } from './machine.ts'
+import { type Crash, KILLED, Machine } from './machine.ts'
 import { DATA_PATH, Process } from './process.ts'
 import { CHANNELS, type Settings, TOPICS, topicSettingsOf } from './settings.ts'
 import { SyncDeadlines } from './sync-deadlines.ts'
 
 /** With `--ack-after=memory` a message is written this long after it was acknowledged, unless something is wrong. */
 const MEMORY_MS = 2_100
-/** An nsqd stops within this time, whatever its clients, disk and NATS do. */
+/** An nsqd stops within this time, whatever its clients and disk do. */
 const STOPPED_MS = 100_000
 /** How often topic creation is attempted, once a second. */
 const MAX_TRIES = 60
 /** More rounds than this without becoming idle indicate a livelock. */
 const MAX_ROUNDS = 100_000
 
-/** The simulated system: machines with their processes, clients, the network between them, and time. */
+/** The simulated system: a machine with its processes, clients, the network between them, and time. */
 export class Simulation {
   readonly settings: Settings
   readonly model: Model
-  readonly machines: readonly Machine[]
+  readonly machines: readonly [Machine] = [new Machine(1)]
   readonly clients: readonly Client[]
-  /** Undefined if topics are not replicated. */
-  readonly replicaStreams: LossyStreams | undefined
   random = new Random(0)
   /** The offset of the wall clocks from elapsed time. */
   wallOffsetMs = 0
@@ -42,15 +38,12 @@ export class Simulation {
   readonly #deadlines: SyncDeadlines
   readonly #connections = new Set<Connection>()
   /** Whether promises may be pending, so that settling must yield to the event loop. */
-  #mayHavePromises: boolean
+  #mayHavePromises = false
 
   private constructor(settings: Settings) {
     this.settings = settings
     this.#deadlines = new SyncDeadlines(settings)
     this.model = new Model(settings, () => this.nowMs)
-    this.machines = Array.from({ length: settings.nodes }, (_, i) => new Machine(i + 1))
-    this.replicaStreams = settings.nodes > 1 ? new LossyStreams() : undefined
-    this.#mayHavePromises = this.replicaStreams !== undefined
     const producers = Array.from({ length: settings.producers }, (_, i) => new Client(i + 1))
     const consumers = settings.consumers.map(
       (subscription, i) => new Client(producers.length + i + 1, subscription),
@@ -58,7 +51,7 @@ export class Simulation {
     this.clients = [...producers, ...consumers]
   }
 
-  /** Starts all nodes, and creates the topics and channels durably. */
+  /** Starts the node, and creates the topics and channels durably. */
   static async make(settings: Settings): Promise<Simulation> {
     const sim = new Simulation(settings)
     for (const machine of sim.machines) {
@@ -93,8 +86,7 @@ export class Simulation {
 
   createTopic({ nodeId, process }: Machine, name: string): void {
     const topic = process!.broker.topic(name as TopicName)
-    if (this.replicaStreams === undefined)
-      topic.changeSettings(topicSettingsOf(this.settings.rules[name]!))
+    topic.changeSettings(topicSettingsOf(this.settings.rules[name]!))
     for (const channel of CHANNELS) {
       topic.channel(channel as ChannelName)
       this.model.channelCreated(nodeId, name, channel)
@@ -104,13 +96,6 @@ export class Simulation {
   /** Starts a step. All randomness during it comes from `random`. */
   begin(random: Random): void {
     this.random = random
-    if (this.replicaStreams !== undefined) this.replicaStreams.random = random
-  }
-
-  /** Replicated nodes get their settings from the configuration, since they may be replaced. */
-  get #patterns(): readonly TopicRule[] {
-    if (this.replicaStreams === undefined) return []
-    return TOPICS.map((match) => ({ match, ...topicSettingsOf(this.settings.rules[match]!) }))
   }
 
   // ---- Time -----------------------------------------------------------------------------------------------------
@@ -196,18 +181,6 @@ export class Simulation {
     this.model.violate('nsqd shuts down gracefully', `it did not within ${STOPPED_MS} ms`)
   }
 
-  /**
-   * Runs `happen` while this machine is partitioned from the others. They may declare it dead, and deliver the same
-   * messages as it does.
-   */
-  async whilePartitioned(machine: Machine, happen: () => Promise<void>): Promise<void> {
-    const { model } = this
-    model.isPartitioned = this.replicaStreams !== undefined
-    await happen()
-    model.isPartitioned = false
-    machine.lastFaultMs = Math.max(machine.lastFaultMs, this.nowMs)
-  }
-
   /** Sets the wall clocks. */
   setClock(ms: number): void {
     this.wallOffsetMs += ms
@@ -268,13 +241,11 @@ export class Simulation {
     const { nodeId, files, crash } = machine
     machine.startsMs = undefined
     machine.crash = KILLED
-    const { nats = this.replicaStreams, ...flags } = machine.flags
-    machine.link = nats === undefined || nats === 'off' ? undefined : new StreamLink(nats)
     const { hasJournal, maxLatencyMs } = this.settings.disk
     this.#deadlines.starts(machine, this.nowMs)
     try {
       machine.process = new Process({
-        nodeId: flags.nodeId ?? nodeId,
+        nodeId,
         files,
         volume: {
           hasJournal,
@@ -285,9 +256,8 @@ export class Simulation {
         timeline: this.#timeline,
         wallMs: START_WALL_MS + this.nowMs + this.wallOffsetMs,
         seed: this.random.below(2 ** 32),
-        options: { ...this.settings.options, ...flags, topics: this.#patterns },
+        options: this.settings.options,
         maxHeld: this.settings.maxHeld,
-        link: machine.link,
         ...(crash.dieAfter === undefined ? {} : { dieAfter: crash.dieAfter }),
         onBug: (text) => this.model.violate('nsqd has no internal error', text),
       })
@@ -296,8 +266,6 @@ export class Simulation {
       else this.model.violate('nsqd starts after any crash', (error as Error).stack!)
       return
     }
-    // Replicated topics open later, and no operation changes them in a replicated scenario.
-    if (this.replicaStreams !== undefined) return
     this.model.restarted(nodeId, machine.process.broker, machine.metadataDurableMs)
     machine.metadataDurableMs = Infinity
   }
@@ -325,10 +293,8 @@ export class Simulation {
       isContiguous && machine.isRecovered(this.nowMs) ? this.nowMs - 1 : -Infinity
     this.model.crashed(nodeId, {
       operatorDurableMs: metadataDurableMs,
-      keepsDeadLetters:
-        this.replicaStreams !== undefined || this.settings.expectedAckAfter !== 'memory',
+      keepsDeadLetters: this.settings.expectedAckAfter !== 'memory',
       isPowerCut: crash.afterPowerCut !== undefined,
-      isContested: this.replicaStreams !== undefined && !this.#wouldNoticeAdoption(machine),
       keeps: (message) => this.#isKept(machine, message),
       durableMs: crash.afterPowerCut === undefined ? machine.checkpointedMs(this.nowMs) : -Infinity,
     })
@@ -340,22 +306,11 @@ export class Simulation {
 
   /** Whether `--ack-after` guarantees that an acknowledged message survives this crash. */
   #isKept(machine: Machine, message: Message): boolean {
-    if (this.replicaStreams !== undefined) return true
     if (this.#deadlines.isSynced(machine, message, this.nowMs)) return true
     const { ackedMs } = message
     if (machine.crash.afterPowerCut !== undefined) return this.#isSynced(machine)
     if (this.settings.expectedAckAfter !== 'memory') return true
     return ackedMs < this.nowMs - MEMORY_MS && machine.lastFaultMs < ackedMs
-  }
-
-  /**
-   * Whether the next process would notice that another node has adopted its backlog. It does not if a power cut damages
-   * checkpoints, or if the replica stream was incomplete; it then delivers everything again.
-   */
-  #wouldNoticeAdoption(machine: Machine): boolean {
-    const { nodeId, crash } = machine
-    const hasAll = !this.model.hasUnansweredPublish(nodeId, this.nowMs - RECOVERY_MS)
-    return crash.afterPowerCut === undefined && machine.isRecovered(this.nowMs) && hasAll
   }
 
   /** Whether everything acknowledged has been synced to the device. */

@@ -50,8 +50,6 @@ export class KeyIndex {
   freshCount = 0
   /** How many messages were indexed with an invalid `##priority`, which counts as 0. */
   invalidPriorities = 0
-  /** Called when the last message of an ordering key is settled. */
-  onKeyDone: ((key: KeyHash) => void) | undefined
   readonly #window: WindowView
   readonly #direct = new DirectKeys((sequence) => {
     this.#giveEntry(sequence, ACTIVE)
@@ -215,10 +213,7 @@ export class KeyIndex {
   #removeDirect(sequence: number): void {
     const direct = this.#direct
     const key = direct.recordOf(sequence)
-    const isReported =
-      key === 0 && this.onKeyDone !== undefined && direct.readHash(sequence, this.#hash)
     direct.delete(sequence)
-    if (isReported) this.onKeyDone!(this.#hash)
     if (key === 0) return
     this.#advance(key)
     this.#release(key, 0)
@@ -400,11 +395,8 @@ export class KeyIndex {
   }
 
   #release(key: number, lane: number): void {
-    const { keys } = this
     if (this.fairKey !== undefined) this.lanes.records.release(lane)
-    if (key === 0) return
-    keys.records.release(key)
-    if (keys.records.referencesOf(key) === 0) this.onKeyDone?.(keys.records.hashOf(key, this.#hash))
+    if (key !== 0) this.keys.records.release(key)
   }
 
   #endFresh(sequence: number): void {

@@ -2,14 +2,7 @@
 
 import type { Section } from '../endpoint.ts'
 import { duration, flag, matching, textIfAny, yesOrNo } from '../parameter.ts'
-import {
-  discardConsent,
-  dryRun,
-  except,
-  inCluster,
-  position,
-  requiredPosition,
-} from '../parameters.ts'
+import { discardConsent, dryRun, inCluster, position, requiredPosition } from '../parameters.ts'
 import {
   discarding,
   FOR_QUEUES,
@@ -46,7 +39,6 @@ export const CHANNELS = {
     permission: 'subscribe',
     optional: {
       from: position,
-      except: { ...except, onlyWith: 'from' },
       ...dryRun,
       ...inCluster,
       with: matching(
@@ -154,7 +146,6 @@ export const CHANNELS = {
       keep_unread: yesOrNo(
         'Whether to keep the unfinished messages before the position. The default is true for a time or a message, and false for `end`. It cannot be true with `to=channel:name`.',
       ),
-      except,
       ...dryRun,
       ...inCluster,
     },

@@ -213,7 +213,7 @@ export const MESSAGES = {
   'GET /channel/messages': {
     summary: "List a channel's messages, a page at a time",
     notes:
-      'A topic has one log on a node, and one more for each partition that the node leads and each backlog that it has adopted. Each log is listed oldest first, or newest first for `finished`. To continue while one has `more`, add every `last` to `after`. A request reads at most 128 MiB and returns about 4 MiB, so a page may be short or empty.',
+      'A topic has one log on a node, and one more for each partition that the node leads. Each log is listed oldest first, or newest first for `finished`. To continue while one has `more`, add every `last` to `after`. A request reads at most 128 MiB and returns about 4 MiB, so a page may be short or empty.',
     permission: 'subscribe',
     required: topicAndChannel,
     optional: {

@@ -1,12 +1,12 @@
-// Keeps a copy of a data path from starting while the original node is running.
+// Tells whether the last owner of a node's stream is running.
 
 import type { Clock } from '@tsq/broker'
 
-import type { ReplicaStreams } from '../../replication/stream/replica-streams.ts'
-import { FailureDetector } from '../../replication/term/failure-detector.ts'
-import { lastOwnerOf } from '../../replication/term/owners.ts'
-import type { OwnerRecord } from '../../replication/record/owner-record.ts'
-import { pause } from '../../replication/retry.ts'
+import type { ReplicaStreams } from '../stream/replica-streams.ts'
+import { FailureDetector } from './failure-detector.ts'
+import { lastOwnerOf } from './owners.ts'
+import type { OwnerRecord } from '../record/owner-record.ts'
+import { pause } from '../retry.ts'
 
 /**
  * An owner counts as stopped after this many polls without a record. A running owner writes at
@@ -48,7 +48,7 @@ export async function isOwnerRunning(
     if (detector.observe(streamName, view, clock.now()).repeats === SILENT_POLLS) return false
     first ??= view.last
     if (view.last - first >= RECORDS_OF_A_LIVE_OWNER) {
-      // Someone is writing. Check who, because the stream may have been adopted, or its owner shut
+      // Someone is writing. Check who, because the stream may have been claimed, or its owner shut
       // down, in the meantime.
       const now = await lastOwnerOf(replicaStreams, streamName)
       if (now === 'damaged')
