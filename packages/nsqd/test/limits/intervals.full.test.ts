@@ -47,7 +47,8 @@ test('a change of the partition count pauses publishes for up to 5 s by default'
   const isPaused = () => leader.coordinator.catalog.get(TOPIC)!.layout!.resize !== undefined
   assert.ok(await cluster.timeline.until(isPaused, 30_000, 1))
   const endMs = cluster.timeline.now + 5_000
-  await cluster.timeline.pass(4_700)
+  // The change gives up once less than two pauses between its checks, of 400 ms each, are left.
+  await cluster.timeline.pass(4_100)
   assert.equal(await publishTo(cluster, leader, { id: 1, key: 0 }), false)
   await cluster.timeline.pass(endMs - cluster.timeline.now)
   assert.ok(await publishTo(cluster, leader, { id: 1, key: 0 }))
