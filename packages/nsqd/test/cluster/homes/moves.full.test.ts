@@ -10,6 +10,7 @@ import { QUEUE, unmovedWorld, World } from '../growing/world.ts'
 import { TOPIC } from '../simulation/clients.ts'
 import { SimulatedCluster } from '../simulation/cluster.ts'
 import { idsOf, justUpgradedWith, publishTo, subscribe } from '../support.ts'
+import { partitionWithoutMoving } from '../simulation/earlier/without-moving.ts'
 
 test('a single node that joins brings its jobs, ids, lease and pause along', async () => {
   const world = await World.start({ order_by: 'key' })
@@ -66,4 +67,20 @@ test('a channel of one node is named while a node of 0.9.0 still runs, and befor
   await cluster.timeline.pass(15_000)
   assert.match(upgraded.notes.join('\n'), /host1/)
   assert.equal(upgraded.coordinator.catalog.get(TOPIC)?.layout, undefined)
+})
+
+test('the stream of a node that is gone waits for a free shard, and names the way out', async () => {
+  const cluster = await justUpgradedWith({ order_by: 'off', dedupe_by: 'off' })
+  const { timeline } = cluster
+  const node = cluster.listening[2]!
+  assert.ok(await publishTo(cluster, node, { id: 1, key: 0 }))
+  await partitionWithoutMoving(cluster, 12)
+  node.kill()
+  cluster.holdsMoves = false
+  await timeline.pass(30_000)
+  const reasons = cluster.listening.flatMap(({ coordinator }) => coordinator.homes.unmoved)
+  assert.match(reasons[0]!.reason, /need a shard each.*give the topic fewer partitions/)
+  await cluster.change({ kind: 'set', values: { partitions: 6 } })
+  const deliveries = subscribe(cluster, ({ respond }) => respond('FIN'))
+  assert.ok(await timeline.until(() => deliveries.length > 0, 180_000))
 })
