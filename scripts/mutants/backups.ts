@@ -16,7 +16,7 @@ const backup = caughtBy('nsqd/test/cluster-backup/backup.full')
 const restore = caughtBy('nsqd/test/cluster-backup/restore.full')
 const otherTopics = caughtBy('nsqd/test/cluster-backup/other-topics.full')
 const snapshots = caughtBy('nsqd/test/cluster-backup/snapshots.full')
-const node = caughtBy('nsqd/test/cluster/restored-node')
+const node = caughtBy('nsqd/test/cluster/restored-node.full')
 const space = caughtBy('cluster/test/replication/compaction/distributions')
 
 /** One for each safety rule of backups and restores, and for the size of a stream. */
