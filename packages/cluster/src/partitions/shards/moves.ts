@@ -87,14 +87,16 @@ export class Moves {
       (one) => one.state === 'serving' && table.of(one.shard).move?.led !== one,
     )
     const { self, others, all } = this.#peers
-    if (isLeaving || broker.failure() !== undefined || shouldHandOver(self, others)) {
-      const shards = serving.map(({ shard }) => shard)
+    const movable = serving.filter(({ isReserved }) => !isReserved)
+    const mustLeave = isLeaving || broker.failure() !== undefined
+    if (mustLeave || shouldHandOver(self, others)) {
+      // A node on probation completes its copies. It would otherwise ask for those shards again and again.
+      const shards = (mustLeave ? serving : movable).map(({ shard }) => shard)
       for (const [shard, id] of successors(shards, others, all))
         void this.#move(led.get(shard)!, id)
       return
     }
     const target = nextMove(self, others)
-    const movable = serving.filter(({ isReserved }) => !isReserved)
     if (target === undefined || movable.length === 0) return
     const followed = movable.findLast(({ shard }) => standbyOf(shard, others) === target)
     void this.#move(followed ?? movable.at(-1)!, target.id)
