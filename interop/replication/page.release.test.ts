@@ -1,4 +1,4 @@
-// What an operator reads in nsqadmin when a node is lost with its disk. Nobody touches the page meanwhile.
+// What an operator reads in nsqadmin when a topic's leader is lost with its disk. Nobody touches the page meanwhile.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Consumer } from '@tsq/client'
@@ -37,6 +37,7 @@ test('the page shows the failover of a dead node until it completes', async (t) 
   if (program === undefined) return
   await using nats = await NatsCluster.start(program)
   await using lookupd = await RunningLookupd.start('ours')
+  // As the only node, it becomes the leader.
   await using dying = await startNode(2, lookupd, nats)
   await using second = await startNode(3, lookupd, nats)
   await using third = await startNode(4, lookupd, nats)
@@ -48,8 +49,7 @@ test('the page shows the failover of a dead node until it completes', async (t) 
     ],
   })
 
-  // It finishes as many of the dead node's messages as the test allows, and all others once that is above zero.
-  let allowed = 0
+  let mayFinish = false
   const received = new Set<string>()
   await using consumer = new Consumer({
     topic: 'orders',
@@ -59,11 +59,8 @@ test('the page shows the failover of a dead node until it completes', async (t) 
   })
   consumer.on('error', () => undefined)
   consumer.run(async ({ body }) => {
-    const text = body.toString()
-    const number = text.endsWith('node 2') ? Number.parseInt(text) : 0
-    const mayFinish = (): boolean => number < allowed
-    await until('it may be finished', mayFinish, { timeoutMs: 3 * LIMIT_MS })
-    received.add(text)
+    await until('it may be finished', () => mayFinish, { timeoutMs: 3 * LIMIT_MS })
+    received.add(body.toString())
   })
 
   const browser = await launchBrowser()
@@ -83,28 +80,18 @@ test('the page shows the failover of a dead node until it completes', async (t) 
 
     await dying.lose()
     await reads('lost', /^localhost:\d+ is missing.*ECONNREFUSED/)
-    await reads(
-      'silent',
-      /^localhost:\d+ has stopped sending heartbeats\. Unless it recovers, another node adopts its replicated messages/,
-    )
-    const taken =
-      /^localhost:\d+ is down\. 127\.0\.0\.1:\d+ has adopted its replicated messages and is delivering them: /
-    await reads('taken-over', new RegExp(`${taken.source}600 of 600 are left`))
-    allowed = 200
-    await reads('delivering', new RegExp(`${taken.source}400 of 600 are left`))
-    allowed = MESSAGES
-    await reads(
-      'over',
-      /127\.0\.0\.1:\d+ has delivered all 600 adopted messages of its replicated topics\. No action is needed/,
-    )
-    assert.equal(received.size, 3 * MESSAGES)
-
-    await page.getByRole('link', { name: 'Nodes', exact: true }).click()
-    await page.getByRole('heading', { name: 'Nodes (2)' }).waitFor()
-    await reads('nodes', /No action is needed/)
+    await reads('absent', /^localhost:\d+ has been stopped or down for /)
+    mayFinish = true
+    await until('all are delivered', () => received.size === 3 * MESSAGES, {
+      timeoutMs: 2 * LIMIT_MS,
+    })
+    await view.open('/topics/orders')
+    const leader = page.getByRole('table', { name: 'Leader of this topic' })
+    await leader.getByText(/^127\.0\.0\.1:\d+/).waitFor()
+    await view.shoot('new-leader')
     assert.deepEqual(errors, [])
   } finally {
-    allowed = MESSAGES
+    mayFinish = true
     await browser.close()
   }
 })
