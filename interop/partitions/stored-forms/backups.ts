@@ -20,6 +20,7 @@ import {
 } from './jobs.ts'
 import { commandOf, PARTITIONS, type Site, type SiteOptions } from './site.ts'
 import { consume } from './topics.ts'
+import { untilMoved } from './rolling.ts'
 import type { Workload } from './workload.ts'
 
 const CLUSTER = 'cluster'
@@ -67,7 +68,7 @@ export async function restoreBackups(options: SiteOptions, backups: Backups): Pr
   for (const name of NODES) {
     const dataPath = join(folder, `from-${name}`)
     await run(command, 'restore', fileOf(options, name), dataPath)
-    await cluster.addNode({ dataPath })
+    await untilMoved(cluster, await cluster.addNode({ dataPath }))
   }
   options.log('the backups are restored')
 

@@ -1,14 +1,17 @@
 // The rolling upgrade, and the checks after it.
 
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { ReplicatedCluster, ReplicatedNode } from '@tsq/testing/cluster'
 import * as tsq from 'tsq'
 
-import { checkPending, checkReleased, openQueue, queuesOf } from './jobs.ts'
+import { checkPending, checkReleased, openQueue } from './jobs.ts'
 import { commandOf, type Site } from './site.ts'
 import { consume } from './topics.ts'
 import { WAIT_MS } from './workload.ts'
+
+const COUNTED_MS = 3_000
 
 type Five = [ReplicatedNode, ReplicatedNode, ReplicatedNode, ReplicatedNode, ReplicatedNode]
 
@@ -85,23 +88,38 @@ async function untilAdopter(
   return adopter!
 }
 
+/** A leader knows the ids and keys of a joining node's logs only once those have moved. */
+export async function untilMoved(cluster: ReplicatedCluster, node: ReplicatedNode): Promise<void> {
+  // The node counts those logs once a second.
+  await sleep(COUNTED_MS)
+  const hasMoved = async (): Promise<boolean> =>
+    (await node.replication())?.without_copy_bytes === 0
+  await cluster.until(`the logs of ${node.name} have moved`, hasMoved, WAIT_MS)
+}
+
 /** One after the other, so that the second finds a queue that has its leader. */
 async function joinIndependent(site: Site): Promise<void> {
   const { cluster } = site
   for (const node of site.independent) {
     await site.stopWriting(node)
     await node.stop()
-    const { name } = await cluster.addNode({ dataPath: node.dataPath })
-    for (const queue of queuesOf('independent')) await cluster.leaders(queue)
-    site.options.log(`${node.name} has joined as ${name}`)
+    const joined = await cluster.addNode({ dataPath: node.dataPath })
+    await untilMoved(cluster, joined)
+    site.options.log(`${node.name} has joined as ${joined.name}`)
   }
+}
+
+/** Without the retired partitions, which hold the further logs. */
+async function partitionCountOf({ nodes }: ReplicatedCluster, topic: string): Promise<number> {
+  const partitions = (await nodes[0]!.topic(topic))?.partitions ?? []
+  return partitions.filter(({ retired }) => retired !== true).length
 }
 
 async function checkTopics({ cluster, topics }: Site): Promise<string[]> {
   const report: string[] = []
   for (const workload of topics) {
     const { name } = workload
-    assert.equal((await cluster.leaders(name)).length, 1, `the partitions of ${name}`)
+    assert.equal(await partitionCountOf(cluster, name), 1, `the partitions of ${name}`)
     assert.equal((await cluster.nodes[0]!.channel(name, 'paused'))?.paused, true)
     await using _consumer = consume(cluster, name, 'paused', workload)
     await cluster.nodes[0]!.postOk(`/channel/unpause?topic=${name}&channel=paused&cluster=true`)
@@ -115,7 +133,7 @@ async function checkQueues({ cluster, queues, options }: Site): Promise<string[]
   const report: string[] = []
   for (const [name, { workload, worker, logs }] of queues) {
     options.log(`checking the queue ${name}`)
-    const hasOne = async (): Promise<boolean> => (await cluster.leaders(name)).length === 1
+    const hasOne = async (): Promise<boolean> => (await partitionCountOf(cluster, name)) === 1
     await cluster.until(`${name} has one partition`, hasOne, WAIT_MS)
     await using queue = openQueue(tsq, name, cluster.lookupd.httpAddress)
     if (name.startsWith('independent')) worker.work(queue)

@@ -13,6 +13,7 @@ export interface ReplicationStats {
   /** Its own stream, which only a data path of 0.9.0 has. */
   readonly home: string | null
   readonly state: string
+  readonly without_copy_bytes: number
   /** The streams of other nodes that it has taken over. */
   readonly adopted: readonly {
     readonly home: string

@@ -34,5 +34,9 @@ export interface TopicStats {
   readonly durability?: string
   /** Only from tsq, and only if there are any. */
   readonly duplicate_count?: number
-  readonly partitions?: readonly { readonly shard: number; readonly leader: string | null }[]
+  readonly partitions?: readonly {
+    readonly shard: number
+    readonly leader: string | null
+    readonly retired?: boolean
+  }[]
 }
