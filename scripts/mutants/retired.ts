@@ -37,7 +37,7 @@ export const RETIRED_MUTANTS: readonly Mutant[] = [
     'seed: created >>> 0',
     'seed: from',
   ),
-  ordered('gives away a key that is in flight', SHARED, 'index.has(hash)', 'false'),
+  inLog('gives away a key that is in flight', SHARED, 'index.has(hash)', 'false'),
   ordered(
     'takes a log that cannot tell for free',
     ROUNDS,
