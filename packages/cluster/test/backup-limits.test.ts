@@ -67,7 +67,9 @@ function backUpWith(changes: number) {
     schedules: { firstFrom: () => Promise.resolve(undefined) },
     shards: { list: () => Promise.resolve([]) },
   }
-  return backUpCluster({ clock: new ManualClock(), random: () => 0.5, transport } as never, drain)
+  const replicaStreams = { list: () => Promise.resolve([]) }
+  const context = { clock: new ManualClock(), random: () => 0.5, replicaStreams, transport }
+  return backUpCluster(context as never, drain)
 }
 
 test('a backup makes 3 attempts while partition counts change', async () => {

@@ -235,7 +235,7 @@ test('the code of a refusal says that nothing was changed', () =>
       code: 'NOT_SUPPORTED',
     })
     await queue.ready()
-    await using changed = new Queue('jobs', { connection, orderBy: 'key' })
+    await using changed = new Queue('jobs', { connection, settings: { ttl: 'soon' } })
     changed.on('error', () => undefined)
     await assert.rejects(changed.ready(), { code: 'INVALID_ARGUMENT', message: /INVALID_SETTING/ })
   }))
