@@ -77,7 +77,7 @@ function settingsText(): string {
       '## In a cluster',
       'With `--replicate-to`, `tsq` and the web UI write the settings, channels and pauses of replicated topics to the **catalog** in NATS. ' +
         'It reaches every node, also one that is down or joins later, and replaces earlier overrides of the same setting. ' +
-        'The HTTP routes, and `tsq` with `--nsqd-http-address`, change single nodes unless given `cluster=true` or `--whole-cluster`. ' +
+        'For a local topic, the HTTP routes, and `tsq` with `--nsqd-http-address`, change single nodes unless given `cluster=true` or `--whole-cluster`. ' +
         'nsqadmin and `tsq status` report nodes that disagree.',
       'Without replication, a change for the whole cluster goes to every running node. A new topic is created and listed on all of them. ' +
         'If only some nodes have the topic, the others create it **unlisted**: they have the settings of the topic and its channels, but ' +

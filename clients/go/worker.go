@@ -213,7 +213,7 @@ func (w *worker) poll() error {
 		if free == 0 {
 			continue
 		}
-		// Without partitions each node has its own messages, so wait only if all were empty.
+		// In a local topic each node has its own messages, so wait only if all were empty.
 		// The outcome of a finish must be known in time to repeat it.
 		var wait time.Duration
 		if w.hasAnswer.Load() && emptyPolls >= len(c.nodes)-1 && len(finished) == 0 && !areGathering {

@@ -6,7 +6,7 @@ export function countUnfinished(channel: Channel): number {
   return depth + inFlightCount + deferredCount
 }
 
-/** Whether all unfinished messages of an unpartitioned topic are in the log that its schedules have in a shard. */
+/** Whether all unfinished messages of a local topic are in the log that its schedules have in a shard. */
 export function hasOnlyScheduled({ router, parts }: Topic): boolean {
   if (router !== undefined || !parts.some(({ kind }) => kind === 'partition')) return false
   return parts

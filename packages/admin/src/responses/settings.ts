@@ -187,7 +187,7 @@ export const DECLARED = object(
     ...level,
     widens_filter: widensFilter,
     ids_across_keys: boolean(
-      'For a partitioned topic: true if `track_ids` finds an id whatever its key.',
+      'For a replicated topic: true if `track_ids` finds an id whatever its key.',
     ),
     ...scoped,
   },

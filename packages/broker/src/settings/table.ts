@@ -79,7 +79,7 @@ export const topicTable = {
     max: MAX_PARTITIONS,
     zero: 'none',
     default: 0,
-    doc: 'number of partitions, with which order_by and dedupe_by hold across the cluster. Requires --replicate-to. With more than one, order_by, dedupe_by and dedupe_count cannot change, and no channel can have another order than the topic. Changing the count pauses publishes',
+    doc: 'number of partitions, each with its own leader. A replicated topic has one by default. Requires --replicate-to. With more than one, order_by, dedupe_by and dedupe_count cannot change, and no channel can have another order than the topic. Changing the count pauses publishes',
   }),
   trackIds: yesOrNo({
     name: 'track_ids',

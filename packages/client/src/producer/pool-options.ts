@@ -17,11 +17,11 @@ export const poolOptions = {
   /**
    * Publish a message again if its connection is lost before nsqd responds. A message without an
    * `id` gets a random one, by which nsqd recognizes the repeat. NSQ's nsqd does not, and neither
-   * does another node without partitions, which gets the repeat if the first node stays down.
+   * does another node with a local topic, which gets the repeat if the first node stays down.
    */
   retryUnknown: flag({ default: true }),
   /**
-   * With partitioned topics, treat an nsqd as down after this long without a heartbeat, if another
+   * With replicated topics, treat an nsqd as down after this long without a heartbeat, if another
    * one responds; -1 for never.
    */
   silenceTimeoutMs: integer({ default: 4_000, min: 4_000, or: -1 }),

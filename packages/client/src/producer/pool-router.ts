@@ -135,7 +135,7 @@ export class PoolRouter implements Router {
     return this.#nodes.links.some((other) => other !== link && !this.#hasFailedAt(publish, other))
   }
 
-  /** For a publish that `link` may have stored. Without partitions, no other node knows its ids. */
+  /** For a publish that `link` may have stored. In a local topic, no other node knows its ids. */
   #mayResend(publish: Publish, link: Link): boolean {
     if (!this.#options.retryUnknown || publish.lacksRoomForIds === true) return false
     const hasIds = publish.needsIds ? publish.hasOwnIds : publish.needsHeaders

@@ -55,7 +55,7 @@ export type ProducerPoolEvents = {
 /**
  * Publishes to several nsqd: those you list, and those discovered through nsqlookupd. Messages with
  * the same `key` (or, without a key, the same `id`) go to one nsqd in call order, unless that nsqd
- * is unreachable or draining. Other messages go to any nsqd that accepts them. For a partitioned
+ * is unreachable or draining. Other messages go to any nsqd that accepts them. For a replicated
  * topic, a busy pool sends them all through one nsqd, which is faster.
  *
  * ```ts

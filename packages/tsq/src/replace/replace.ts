@@ -26,7 +26,7 @@ export const replace = defineVerb({
     ),
     key: optionalText({
       flag: 'key',
-      doc: "ordering key; by default the earlier message's, which it must be in a partitioned topic",
+      doc: "ordering key; by default the earlier message's, which it must be in a replicated topic",
     }),
     token: optionalText({
       flag: 'token',

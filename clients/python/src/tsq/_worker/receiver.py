@@ -41,7 +41,7 @@ class Receiver:
             if slots == 0:
                 return
             node = transport.pick(node)
-            # Without partitions each node has its own messages, so wait only if all were empty.
+            # In a local topic each node has its own messages, so wait only if all were empty.
             # The outcome of finishes must be known in time to repeat them.
             count = len(transport.nodes)
             may_wait = self._worker.has_answer and empty_polls >= count - 1 and not finished

@@ -252,7 +252,7 @@ export const TOPIC = object(
     ),
     schedule_count: integer("How many of the queue's own schedules this node has."),
     only_scheduled: boolean(
-      "True if the node serves the log of a local or replicated topic's schedules, and has no other pending messages of it.",
+      "True if the node serves the log of a local topic's schedules, and has no other pending messages of it.",
     ),
     for_all_nodes: boolean(
       'True if the topic is local and was created for all nodes, so that a node that starts copies it.',
@@ -270,7 +270,7 @@ export const TOPIC = object(
       'True while the topic refuses publishes because `tsq restore` has not finished.',
     ),
     missing_partitions: text(
-      'Present if the topic should be partitioned but is not partitioned on this node. The text says what happens to publishes.',
+      'Present if the topic should be replicated, but this node cannot find its partitions. The text says what happens to publishes.',
     ),
   },
   IN_PLACE,

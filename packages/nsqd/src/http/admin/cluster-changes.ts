@@ -49,7 +49,7 @@ export function changeTopic(
   const isPartitioned =
     coordinator.catalog.get(topic)?.layout !== undefined ||
     (change.kind === 'set' && Boolean(change.values['partitions']))
-  // The positions of an unpartitioned topic's channels belong to each node.
+  // The positions of a local topic's channels belong to each node.
   const isPosition = change.kind === 'empty' || change.kind === 'seek'
   const isRaising = change.kind === 'set' && change.values['durability'] === 'replicated'
   // Like partitions, that level is for all nodes unless the request says otherwise.

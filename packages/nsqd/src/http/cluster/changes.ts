@@ -50,7 +50,7 @@ function marked(body: object | undefined = {}, marks: Marks): object | undefined
   return isEmpty ? undefined : { ...body, ...marks }
 }
 
-/** Runs the route on a node that has its topic and channel. An unpartitioned topic need not be on every node. */
+/** Runs the route on a node that has its topic and channel. A local topic need not be on every node. */
 export async function atHolder(inquiry: Inquiry, host: HttpHost, route: Route): Response {
   const params = route.path === '/channel/create' ? inquiry.given('topic') : namesOf(inquiry, route)
   const topic = host.broker.find(params['topic'] ?? '')
@@ -150,7 +150,7 @@ export async function empty(inquiry: Inquiry, host: HttpHost, route: Route): Res
   return (isDryRun(request) ? countDiscarded : here)(inquiry, host, route)
 }
 
-/** Whether another node, running or not, may have messages of an unpartitioned topic. */
+/** Whether another node, running or not, may have messages of a topic without a leader. */
 async function mayBeElsewhere(
   { members }: Inquiry,
   { replication }: HttpHost,

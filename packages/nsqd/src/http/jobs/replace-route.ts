@@ -57,7 +57,7 @@ export function replaceRoute(
  * @throws {CallError}
  */
 async function checkOutsideFamily(calls: JobCalls, topic: Topic, messageId: string): Promise<void> {
-  // Without partitions, only a message of this node can be replaced here.
+  // In a local topic, only a message of this node can be replaced here.
   const find = {
     op: 'find',
     topic: topic.name,

@@ -159,7 +159,7 @@ export const requestId = {
 export const forCluster = yesOrNo('Answer for every replicated node.')
 export const inCluster = {
   cluster: yesOrNo(
-    'Act on every replicated node. For a partitioned topic this is implied, and a request to discard messages is refused if it has `cluster=false`.',
+    'Act on every replicated node. For a replicated topic this is implied, and a request to discard messages is refused if it has `cluster=false`.',
   ),
   ...requestId,
 }

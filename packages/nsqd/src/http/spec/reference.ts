@@ -38,7 +38,7 @@ An error has an [Error](#error) body. Any route may respond with these:`
 
 const IN_A_CLUSTER = `## In a cluster
 
-A node has only a part of a topic's messages. With \`cluster=true\`, it asks the other replicated nodes and answers for all, so one
+A node may have only a part of a topic's messages, or none. With \`cluster=true\`, it asks the other replicated nodes and answers for all, so one
 address or a load balancer is enough. The permissions are the same, and the parameter also works on a node that is alone.
 Each route below states its scope.
 
@@ -63,7 +63,7 @@ A part cannot be asked while its partition changes its leader, or while its node
 | \`INCOMPLETE\` | Nothing was changed. \`detail\` names the part. Repeat the request |
 | \`NOT_REPLICATED\` | The change may have been made, or was made in part |
 
-- In a topic without partitions, a seek stays on the node that gets it, and its response has \`missing\`. An empty is refused with 400
+- In a local topic, a seek stays on the node that gets it, and its response has \`missing\`. An empty is refused with 400
   \`UNSUPPORTED_ARG\` if other nodes may have the topic: send it to each node without the parameter.
 - A node waits up to 8 s for another's answer, or 30 s for a change. It gives up on a node that has stopped announcing itself.
 - \`limit\` applies to the whole response, except in \`/channel/messages\`. Dead letters are taken one node after another; \`limit_bytes\`
@@ -75,9 +75,9 @@ A part cannot be asked while its partition changes its leader, or while its node
 
 const SCOPE_TEXTS: Readonly<Record<Scope, string>> = {
   gathered: 'this node, or all with `cluster=true`',
-  catalog: 'this node, or all with `cluster=true` or for a partitioned topic',
+  catalog: 'this node, or all with `cluster=true` or for a replicated topic',
   shared: 'all replicated nodes, or else this node',
-  routed: 'all nodes for a partitioned topic, or else this node',
+  routed: 'all nodes for a replicated topic, or else this node',
   discovery: 'what discovery knows',
   node: 'this node',
 }

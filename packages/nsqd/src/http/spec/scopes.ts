@@ -45,7 +45,7 @@ export const SCOPES = {
     'POST /schedule/run',
     'POST /schedule/delete',
   ],
-  /** Any node passes these on to the leaders of a partitioned topic. */
+  /** Any node passes these on to the leaders of a replicated topic. */
   routed: [
     'POST /calls',
     'POST /watch',

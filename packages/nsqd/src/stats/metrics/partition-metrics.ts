@@ -47,7 +47,7 @@ export function partitionMetrics(
   )
   topicGauge(
     'nsqd_partitions_missing',
-    '1 while a topic should be partitioned, and the catalog does not provide its partitions to this node',
+    '1 while a topic should be replicated, and the catalog does not provide its partitions to this node',
     (topic) => Number(missingPartitions(broker, topic) !== undefined),
   )
   metrics.counter({

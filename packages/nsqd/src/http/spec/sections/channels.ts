@@ -63,7 +63,7 @@ export const CHANNELS = {
   'PUT /channel/declare': {
     summary: 'Declare a channel with its settings and schedules',
     notes:
-      'Applications call this at every start. It creates the topic and the channel, and writes only the values that differ; with replication it writes them to the catalog. A value that an operator has set, by a request or in the configuration file, is kept and named in `warnings` until the operator unsets it. Of two values of `hold_until`, the later time wins, whoever has set it. A schedule that an operator has edited is also kept and named there. A declaration does not change pauses, or the partition count of a partitioned topic. If two declarations conflict, the one with the higher `version` wins, also if they are of different channels. With equal versions the later one wins, and `warnings` names what it has changed. A value that would discard stored data needs a higher `version` than the channel has had; otherwise it is left out, and named in `warnings`. With `--http-auth`, creating the channel also needs `subscribe_only` for it, unless it is the first channel of the topic.',
+      'Applications call this at every start. It creates the topic and the channel, and writes only the values that differ; with replication it writes them to the catalog. A value that an operator has set, by a request or in the configuration file, is kept and named in `warnings` until the operator unsets it. Of two values of `hold_until`, the later time wins, whoever has set it. A schedule that an operator has edited is also kept and named there. A declaration does not change pauses, or a partition count above one. If two declarations conflict, the one with the higher `version` wins, also if they are of different channels. With equal versions the later one wins, and `warnings` names what it has changed. A value that would discard stored data needs a higher `version` than the channel has had; otherwise it is left out, and named in `warnings`. With `--http-auth`, creating the channel also needs `subscribe_only` for it, unless it is the first channel of the topic.',
     permission: 'declare',
     isForEvents: true,
     required: topicAndChannel,
@@ -121,8 +121,7 @@ export const CHANNELS = {
   },
   'POST /channel/empty': {
     summary: "Discard a channel's waiting, in-flight and deferred messages",
-    notes:
-      'With `cluster=true`, a topic without partitions is refused if other nodes may have it too.',
+    notes: 'With `cluster=true`, a local topic is refused if other nodes may have it too.',
     ...onChannel,
     ...discarding,
     errors: { ...onChannel.errors, ...PROTECTED },
@@ -138,7 +137,7 @@ export const CHANNELS = {
   'POST /channel/seek': {
     summary: 'Restart a channel at a position',
     notes:
-      'Unfinished messages before the position are kept, unless the request asks to skip them: with `to=end`, `to=channel:name` or `keep_unread=false`. They are then discarded and counted in `skipped`. `cluster` matters only for a partitioned topic.',
+      'Unfinished messages before the position are kept, unless the request asks to skip them: with `to=end`, `to=channel:name` or `keep_unread=false`. They are then discarded and counted in `skipped`. `cluster` matters only for a replicated topic.',
     ...positioning,
     errors: { ...positioning.errors, ...PROTECTED },
     required: { ...topicAndChannel, to: requiredPosition },

@@ -39,7 +39,7 @@ export const DISCOVERY = {
   },
   'POST /topic/tombstone': {
     summary: 'Tell a node that the next `/topic/delete` is meant for it alone',
-    notes: `${NEEDS_GOSSIP} The tombstone affects only partitioned topics, and hides no node from lookups. With \`--http-auth-tombstones=false\` it needs no secret.`,
+    notes: `${NEEDS_GOSSIP} The tombstone affects only replicated topics, and hides no node from lookups. With \`--http-auth-tombstones=false\` it needs no secret.`,
     permission: 'manage',
     required: { topic: anyTopic, node: anyText('HTTP address of an nsqd.') },
     optional: {

@@ -26,7 +26,7 @@ export const OPERATIONS = {
   'GET /delivering': {
     summary: 'Check that consumers get messages',
     notes:
-      "Use this as a load balancer's health check for consumers. It responds with 503 while the replicated topics are closed, and while the node is [cut off](operations.md#a-node-that-is-cut-off) from the leaders of partitioned topics, is [slow](operations.md#a-node-that-is-slow) or [keeps failing](operations.md#a-machine-that-keeps-failing). It keeps responding with 200 while draining or stopping, after a disk error, and while NATS is down for all nodes; text after `OK` then says what the node lacks.",
+      "Use this as a load balancer's health check for consumers. It responds with 503 while the replicated topics are closed, and while the node is [cut off](operations.md#a-node-that-is-cut-off) from the leaders of replicated topics, is [slow](operations.md#a-node-that-is-slow) or [keeps failing](operations.md#a-machine-that-keeps-failing). It keeps responding with 200 while draining or stopping, after a disk error, and while NATS is down for all nodes; text after `OK` then says what the node lacks.",
     permission: 'none',
     ...plainText,
     errors: { 503: 'NOK' },

@@ -31,7 +31,7 @@ const error = textIfAny(
   'What went wrong. If the message becomes a dead letter now, that keeps 1,024 bytes of its beginning and its end.',
 )
 const stack = textIfAny('A stack trace, of which a dead letter keeps 4,096 bytes. Needs `error`.')
-const cluster = yesOrNo('Changes nothing, since every node serves all of a partitioned topic.')
+const cluster = yesOrNo('Changes nothing, since every node serves all of a replicated topic.')
 const UNSETTLED = { 409: 'WRONG_NODE', 503: 'LEASE_UNAVAILABLE' }
 const withTokens = {
   permission: 'subscribe',

@@ -48,7 +48,7 @@ export const TOPICS = {
   'POST /topic/delete': {
     summary: 'Delete a topic with its channels',
     notes:
-      "A queue's topic is deleted with its dead jobs, records and named schedules, which a dry run counts. With gossip, deleting an unknown topic or channel succeeds. A node that is tombstoned for a partitioned topic deletes nothing and hands its partitions over, unless the request has `cluster=true`. A node that cannot tell whether it is tombstoned responds with 503 and changes nothing. To avoid that, state the intent with `cluster=true` or `tombstone=true`.",
+      "A queue's topic is deleted with its dead jobs, records and named schedules, which a dry run counts. With gossip, deleting an unknown topic or channel succeeds. A node that is tombstoned for a replicated topic deletes nothing and hands its partitions over, unless the request has `cluster=true`. A node that cannot tell whether it is tombstoned responds with 503 and changes nothing. To avoid that, state the intent with `cluster=true` or `tombstone=true`.",
     ...onTopic,
     required: { topic: anyTopic },
     ...discarding,
@@ -68,8 +68,7 @@ export const TOPICS = {
   },
   'POST /topic/empty': {
     summary: 'Discard the messages that no channel has received',
-    notes:
-      'With `cluster=true`, a topic without partitions is refused if other nodes may have it too.',
+    notes: 'With `cluster=true`, a local topic is refused if other nodes may have it too.',
     ...onTopic,
     discards: true,
     ...discarding,
