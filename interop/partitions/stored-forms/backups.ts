@@ -18,6 +18,7 @@ import {
   queuesOf,
   Worker,
 } from './jobs.ts'
+import type { Report } from './report.ts'
 import { commandOf, PARTITIONS, type Site, type SiteOptions } from './site.ts'
 import { consume } from './topics.ts'
 import { untilMoved } from './rolling.ts'
@@ -56,8 +57,11 @@ export async function takeBackups({ cluster, options, queues, topics }: Site): P
   return backups
 }
 
-/** Returns the lines of the report. */
-export async function restoreBackups(options: SiteOptions, backups: Backups): Promise<string[]> {
+export async function restoreBackups(
+  options: SiteOptions,
+  backups: Backups,
+  report: Report,
+): Promise<void> {
   const folder = join(options.folder, 'restored')
   mkdirSync(folder)
   const { natsServer } = options
@@ -72,24 +76,35 @@ export async function restoreBackups(options: SiteOptions, backups: Backups): Pr
   }
   options.log('the backups are restored')
 
-  const report: string[] = []
-  for (const [name, expect] of backups.topics) {
-    const workload = expect()
-    await cluster.leaders(name)
-    await using _consumer = consume(cluster, name, 'paused', workload)
-    await cluster.nodes[0]!.postOk(`/channel/unpause?topic=${name}&channel=paused&cluster=true`)
-    report.push(await workload.verdict(cluster))
-  }
-  for (const [name, expect] of backups.queues) {
-    const workload = expect()
-    await using queue = openQueue(tsq, name, cluster.lookupd.httpAddress)
-    for (const log of logsOf(name)) await checkPending(queue, log)
-    const worker = new Worker(workload)
-    worker.release()
-    worker.work(queue)
-    for (const log of logsOf(name)) await checkReleased(queue, log)
-    // The other queue's jobs ran at once, so the backups need not have any.
-    if (isOrdered(name)) report.push(await workload.verdict(cluster))
-  }
-  return report
+  for (const [name, expect] of backups.topics)
+    await report.check(`restored ${name}`, () => checkTopic(cluster, name, expect()))
+  for (const [name, expect] of backups.queues)
+    await report.check(`restored ${name}`, () => checkQueue(cluster, name, expect()))
+}
+
+async function checkTopic(
+  cluster: ReplicatedCluster,
+  name: string,
+  workload: Workload,
+): Promise<string> {
+  await cluster.leaders(name)
+  await using _consumer = consume(cluster, name, 'paused', workload)
+  await cluster.nodes[0]!.postOk(`/channel/unpause?topic=${name}&channel=paused&cluster=true`)
+  return await workload.verdict(cluster)
+}
+
+async function checkQueue(
+  cluster: ReplicatedCluster,
+  name: string,
+  workload: Workload,
+): Promise<string> {
+  await using queue = openQueue(tsq, name, cluster.lookupd.httpAddress)
+  for (const log of logsOf(name)) await checkPending(queue, log)
+  const worker = new Worker(workload)
+  worker.release()
+  worker.work(queue)
+  for (const log of logsOf(name)) await checkReleased(queue, log)
+  // The other queue's jobs ran at once, so the backups need not have any.
+  if (!isOrdered(name)) return `${workload.name}: every parent has merged its children`
+  return await workload.verdict(cluster)
 }

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path'
 
 import { buildNatsServer } from '../../build.ts'
 import { type Backups, restoreBackups, takeBackups } from './backups.ts'
+import { Report } from './report.ts'
 import { upgradeUnderLoad } from './rolling.ts'
 import { Site, type SiteOptions } from './site.ts'
 
@@ -15,12 +16,12 @@ function log(text: string): void {
   console.error(`${new Date().toISOString()} ${text}`)
 }
 
-async function upgrade(options: SiteOptions): Promise<Backups> {
+async function upgrade(options: SiteOptions, report: Report): Promise<Backups> {
   await using site = await Site.start(options)
   await site.fill()
   log('0.9.0 is under load')
   const backups = await takeBackups(site)
-  console.log((await upgradeUnderLoad(site)).join('\n'))
+  await report.check('the upgrade', () => upgradeUnderLoad(site, report))
   return backups
 }
 
@@ -35,5 +36,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => 
 const folder = mkdtempSync(join(tmpdir(), 'tsq-stored-forms-'))
 log(`a failed run keeps its logs and disks in ${folder}`)
 const options = { older: resolve(older), natsServer: await buildNatsServer(), folder, log }
-console.log((await restoreBackups(options, await upgrade(options))).join('\n'))
-rmSync(folder, { recursive: true })
+const report = new Report()
+await restoreBackups(options, await upgrade(options, report), report)
+if (report.hasFailed) process.exitCode = 1
+else rmSync(folder, { recursive: true })

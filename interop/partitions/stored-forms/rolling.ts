@@ -7,16 +7,17 @@ import type { ReplicatedCluster, ReplicatedNode } from '@tsq/testing/cluster'
 import * as tsq from 'tsq'
 
 import { checkPending, checkReleased, openQueue } from './jobs.ts'
-import { commandOf, type Site } from './site.ts'
+import type { Report } from './report.ts'
+import { commandOf, type Jobs, type Site } from './site.ts'
 import { consume } from './topics.ts'
-import { WAIT_MS } from './workload.ts'
+import { WAIT_MS, type Workload } from './workload.ts'
 
 const COUNTED_MS = 3_000
 
 type Five = [ReplicatedNode, ReplicatedNode, ReplicatedNode, ReplicatedNode, ReplicatedNode]
 
-/** Returns the lines of the report. */
-export async function upgradeUnderLoad(site: Site): Promise<string[]> {
+/** Returns the last line of its part of the report. */
+export async function upgradeUnderLoad(site: Site, report: Report): Promise<string> {
   const { cluster, options } = site
   const { log, older } = options
   const [first, second, third, fourth, fifth] = cluster.nodes as Five
@@ -48,9 +49,10 @@ export async function upgradeUnderLoad(site: Site): Promise<string[]> {
   site.resumeWriting(first)
   await site.flows()
   await Promise.all(site.workloads.map((workload) => workload.stop()))
-  const report = [...(await checkTopics(site)), ...(await checkQueues(site))]
+  for (const topic of site.topics) await report.check(topic.name, () => checkTopic(cluster, topic))
+  for (const [name, jobs] of site.queues) await report.check(name, () => checkQueue(cluster, jobs))
   assert.deepEqual(await cluster.nats.nodeStreams(), [])
-  return [...report, `all 5 node streams were deleted ${movedS} s after 0.9.0's last node stopped`]
+  return `all 5 node streams were deleted ${movedS} s after 0.9.0's last node stopped`
 }
 
 /** @param command defaults to this checkout's nsqd. */
@@ -115,37 +117,30 @@ async function partitionCountOf({ nodes }: ReplicatedCluster, topic: string): Pr
   return partitions.filter(({ retired }) => retired !== true).length
 }
 
-async function checkTopics({ cluster, topics }: Site): Promise<string[]> {
-  const report: string[] = []
-  for (const workload of topics) {
-    const { name } = workload
-    assert.equal(await partitionCountOf(cluster, name), 1, `the partitions of ${name}`)
-    assert.equal((await cluster.nodes[0]!.channel(name, 'paused'))?.paused, true)
-    await using _consumer = consume(cluster, name, 'paused', workload)
-    await cluster.nodes[0]!.postOk(`/channel/unpause?topic=${name}&channel=paused&cluster=true`)
-    report.push(await workload.verdict(cluster))
-  }
-  return report
+async function checkTopic(cluster: ReplicatedCluster, workload: Workload): Promise<string> {
+  const { name } = workload
+  assert.equal(await partitionCountOf(cluster, name), 1, `the partitions of ${name}`)
+  assert.equal((await cluster.nodes[0]!.channel(name, 'paused'))?.paused, true)
+  await using _consumer = consume(cluster, name, 'paused', workload)
+  await cluster.nodes[0]!.postOk(`/channel/unpause?topic=${name}&channel=paused&cluster=true`)
+  return await workload.verdict(cluster)
 }
 
 /** This release's library makes the calls. The workers of 0.9.0 are still running their long jobs. */
-async function checkQueues({ cluster, queues, options }: Site): Promise<string[]> {
-  const report: string[] = []
-  for (const [name, { workload, worker, logs }] of queues) {
-    options.log(`checking the queue ${name}`)
-    const hasOne = async (): Promise<boolean> => (await partitionCountOf(cluster, name)) === 1
-    await cluster.until(`${name} has one partition`, hasOne, WAIT_MS)
-    await using queue = openQueue(tsq, name, cluster.lookupd.httpAddress)
-    if (name.startsWith('independent')) worker.work(queue)
-    for (const log of logs) await checkPending(queue, log)
-    const { ticks } = worker
-    await cluster.until(`the declared schedule of ${name} runs`, () => worker.ticks > ticks)
-    worker.release()
-    for (const log of logs) await checkReleased(queue, log)
-    const verdict = await workload.verdict(cluster)
-    const repeated = [...worker.longRuns].filter(([, runs]) => runs > 1).map(([id]) => id)
-    assert.deepEqual(repeated, [], `leases of ${name} have ended`)
-    report.push(`${verdict}; ${worker.longRuns.size} long jobs ran once`)
-  }
-  return report
+async function checkQueue(cluster: ReplicatedCluster, jobs: Jobs): Promise<string> {
+  const { workload, worker, logs } = jobs
+  const { name } = workload
+  const hasOne = async (): Promise<boolean> => (await partitionCountOf(cluster, name)) === 1
+  await cluster.until(`${name} has one partition`, hasOne, WAIT_MS)
+  await using queue = openQueue(tsq, name, cluster.lookupd.httpAddress)
+  if (name.startsWith('independent')) worker.work(queue)
+  for (const log of logs) await checkPending(queue, log)
+  const { ticks } = worker
+  await cluster.until(`the declared schedule of ${name} runs`, () => worker.ticks > ticks)
+  worker.release()
+  for (const log of logs) await checkReleased(queue, log)
+  const verdict = await workload.verdict(cluster)
+  const repeated = [...worker.longRuns].filter(([, runs]) => runs > 1).map(([id]) => id)
+  assert.deepEqual(repeated, [], `${verdict}; but the leases of ${repeated.join(', ')} have ended`)
+  return `${verdict}; ${worker.longRuns.size} long jobs ran once`
 }
