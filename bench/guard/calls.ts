@@ -6,7 +6,7 @@ import type { Queue } from 'tsq'
 import { type Call, Caller } from '../calls/calls.ts'
 import { subjectOf } from '../calls/subjects.ts'
 import { cpuMeter } from '../partitions/costs.ts'
-import { startCluster } from './partitioned.ts'
+import { startCluster, untilSpread } from './partitioned.ts'
 import { libraryOf, SYNCED } from './queue.ts'
 import type { GuardedWorkload, Runs } from './workload.ts'
 
@@ -41,10 +41,7 @@ export async function startQueue(
   }
   try {
     await queue.ready()
-    if (!isAlone)
-      await started.until('each node leads a partition', async () => {
-        return new Set(await started.leaders('jobs')).size === started.nodes.length
-      })
+    if (!isAlone) await untilSpread(started, 'jobs')
   } catch (error) {
     await stop()
     throw error

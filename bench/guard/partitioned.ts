@@ -95,6 +95,14 @@ export async function startCluster(
   })
 }
 
+/** Waits until the topic's leaders are spread. A queue has one partition, but several in a baseline of 0.9.0. */
+export function untilSpread(cluster: ReplicatedCluster, topic: string): Promise<void> {
+  return cluster.until(`the leaders of ${topic} are spread`, async () => {
+    const leaders = await cluster.leaders(topic)
+    return new Set(leaders).size === Math.min(leaders.length, cluster.nodes.length)
+  })
+}
+
 function onCluster(name: string, runs: (cluster: ReplicatedCluster) => Runs): GuardedWorkload {
   return {
     name,
@@ -102,9 +110,7 @@ function onCluster(name: string, runs: (cluster: ReplicatedCluster) => Runs): Gu
     async *runs(nsqd: string, dataFolder: string): Runs {
       await using cluster = await startCluster(nsqd, dataFolder)
       await cluster.createPartitioned(TOPIC, SETTINGS, [CHANNEL])
-      await cluster.until('each node leads one partition', async () => {
-        return new Set(await cluster.leaders(TOPIC)).size === SETTINGS.partitions
-      })
+      await untilSpread(cluster, TOPIC)
       yield* runs(cluster)
     },
   }

@@ -7,7 +7,7 @@ import { NsqdProcess } from '@tsq/testing'
 import type * as Tsq from 'tsq'
 
 import { cpuMeter, startMeter } from '../partitions/costs.ts'
-import { startCluster } from './partitioned.ts'
+import { startCluster, untilSpread } from './partitioned.ts'
 import type { GuardedWorkload, Runs } from './workload.ts'
 
 const LIBRARY = '../../../packages/tsq/dist/src/index.js'
@@ -21,10 +21,10 @@ export async function libraryOf(nsqd: string): Promise<typeof Tsq> {
   return (await import(pathToFileURL(path.resolve(path.dirname(nsqd), LIBRARY)).href)) as typeof Tsq
 }
 
-/** Yields the CPU time per job of nsqd and the client together. */
 /** Gives a queue the same level in both checkouts, whatever their defaults. */
 export const SYNCED = ['--ack-after=fsync']
 
+/** Yields the CPU time per job of nsqd and the client together. */
 export const QUEUE_ADD_BULK: GuardedWorkload = {
   name: 'queue-add-bulk',
   needs: 'track_ids',
@@ -81,9 +81,7 @@ function orderedAdds(name: string, { jobs, callers, perCall }: Adds): GuardedWor
         }
       }
       await queue.add(TEXT, nextOptions())
-      await cluster.until('each node leads a partition', async () => {
-        return new Set(await cluster.leaders('jobs')).size === cluster.nodes.length
-      })
+      await untilSpread(cluster, 'jobs')
       for (let run = 0; ; run++) {
         const costsOf = await startMeter(cluster)
         await Promise.all(Array.from({ length: callers }, addShare))
