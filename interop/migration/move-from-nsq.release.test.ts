@@ -118,8 +118,8 @@ void test("the way back starts NSQ with tsq's channels and no old backlog", opti
     assert.ok(await post(`http://${node.httpAddress}/${change}`))
   }
 
-  // nsqd creates this file when it begins to replicate.
-  await node.run(t, 'touch /var/lib/nsqd/topics/.home')
+  // nsqd creates this directory before it moves a backlog into the cluster.
+  await node.run(t, 'mkdir /var/lib/nsqd/shards')
   await assert.rejects(node.run(t, guide.get('If the move fails')!), /has replicated its backlog/)
   assert.equal(basename(dirname(node.program)), '.bin')
 
