@@ -189,9 +189,11 @@ test(
       applications.push(application)
       await application.addRound()
     }
+    // Nodes balance their shards, so once there are other topics, one may lead none of the queues.
     const allLead = async (): Promise<boolean> => {
-      const leaders = await Promise.all(ROUTES.map((route) => cluster.leaders(route)))
-      return new Set(leaders.flat()).size === 3
+      const { topics } = await cluster.nodes[0]!.stats('&include_clients=false')
+      const leaders = topics.flatMap(({ partitions = [] }) => partitions.map((one) => one.leader))
+      return cluster.nodes.every(({ httpAddress }) => leaders.includes(httpAddress))
     }
     await cluster.until('all nodes lead', allLead, STUCK_MS)
     for (const application of applications) await application.cancelSome()
@@ -216,7 +218,8 @@ test(
     })
     await t.test('while a machine is silent', async (own) => {
       await during(own, cluster, applications, async () => {
-        cluster.isolate(cluster.nodes[0]!, { fromClients: true })
+        const [leader] = await cluster.leaders('haproxy')
+        cluster.isolate(leader!, { fromClients: true })
         await sleep(SILENT_MS)
       })
       await Promise.all(applications.map((application) => application.cancelSome()))

@@ -38,8 +38,8 @@ test('the catalog and partitioned topics', async (t) => {
       broadcastAddress: '127.0.0.1',
       replicateTo: nats.urls.join(','),
       replicateAssumeSynced: true,
-      // The others are local until they get partitions.
-      replicatedTopics: 'refunds,spacer',
+      // The others are local until they get partitions. A local topic with messages outlasts a deletion that its node has missed.
+      replicatedTopics: 'gone,refunds,spacer',
       quorumTimeoutMs: 60_000,
     })
     nodes.set(nodeId, node)

@@ -229,7 +229,8 @@ accounts {
       {
         await using small = await startReady({ ...options, replicateMaxBytes: 16 * MIB })
         assert.ok([23, 24, 25].includes(await fill(small)))
-        assert.equal(await small.request('/ready'), '503 NOK - replication: full')
+        // The limit is that of one shard, and no other node could take the publishes.
+        assert.equal(await small.request('/ready'), '200 OK')
       }
       await using node = await startReady({ ...options, replicateMaxBytes: 24 * MIB })
       const wanted = `"max_bytes":${24 * MIB}`

@@ -65,7 +65,9 @@ suite('a full NATS refuses publishes, says why, and recovers once they are consu
           nsqd.output.includes(hasReserve ? 'reserved' : 'failed to update the storage reserve'),
         WAIT,
       )
-      if (isPinned) assert.equal((await nsqd.post('/pub?topic=unread', 'pending')).status, 200)
+      // Another topic would get another shard.
+      if (isPinned)
+        assert.equal((await nsqd.post('/pub?topic=orders&defer=3000000', 'pending')).status, 200)
 
       const pending = new Set<number>()
       for (let sent = 0; (await replication()).state !== 'full'; sent += burst) {
@@ -98,8 +100,8 @@ suite('a full NATS refuses publishes, says why, and recovers once they are consu
         WAIT,
       )
       if (!isPinned) return
-      const [unread] = JSON.parse(await nsqd.get('/stats?format=json&topic=unread')).topics
-      assert.equal(unread.depth, 1, 'the pending message is kept')
+      const [orders] = JSON.parse(await nsqd.get('/stats?format=json&topic=orders')).topics
+      assert.equal(orders.channels[0].deferred_count, 1, 'the pending message is kept')
     })
   }
 })

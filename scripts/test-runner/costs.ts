@@ -4,7 +4,7 @@ import type { Time } from './times.ts'
 
 /** These tests start real clusters, whose elections and leases run on real time. Nothing runs beside them. */
 const CLUSTERS =
-  /^(interop\/(partitions\/|replication\/|libraries\/(load-balancer|results|children-and-schedules|job-calls\/)|deploy\/(kubernetes|containers)\/)|e2e\/(cluster\/(kill|network)|jobs\/long\/three-nodes|nsqadmin\/(absent-node|partitioned-jobs)))/
+  /^(interop\/(partitions\/|replication\/|libraries\/(load-balancer|results|children-and-schedules|job-calls\/)|deploy\/(kubernetes|containers)\/)|e2e\/(cluster\/(kill|network)|jobs\/long\/three-nodes|nsqadmin\/(absent-node|replicated-jobs)))/
 /** Chromium does not wait for its rendering processes, so their CPU time is missing from the record of these. */
 const BROWSERS = /^e2e\/(nsqadmin\/|site\/|feeds\/demo|guides\/(feeds-app|shop-export))/
 /** A file that mostly waits still needs a core at once when its timers fire. */

@@ -10,6 +10,7 @@ import { buildArchive } from '../archive.ts'
 import { type Machine, Site } from './site.ts'
 
 const HOSTS = ['10.0.0.11', '10.0.0.12', '10.0.0.13']
+const AS_ADMIN = 'export TSQ_CLI_CONNECTION_FILE=$PWD/tsq-cluster/admin/connection.toml\n'
 
 /** Adds a unit that connects once, and fails if that is refused. */
 const addDependent = (target: string): string => `cat >/etc/systemd/system/dependent.service <<END
@@ -83,7 +84,7 @@ ExecStart=/usr/local/bin/nsqd --data-path=/var/lib/queue --broadcast-address=${H
 ${i === 0 ? "ExecStop=sh -c 'kill -KILL $MAINPID; sleep 1'" : ''}
 END
 systemctl daemon-reload; systemctl start nsqd
-post() { curl -fsS --retry 30 --retry-delay 1 --retry-connrefused -d x "127.0.0.1:4151/$1"; }
+post() { curl -fsS --retry 30 --retry-delay 1 --retry-connrefused -d ${HOSTS[i]} "127.0.0.1:4151/$1"; }
 post 'topic/create?topic=t'; post 'channel/create?topic=t&channel=c'; post 'pub?topic=t'`)
   }
   const [, second, third] = machines as [Machine, Machine, Machine]
@@ -109,6 +110,7 @@ systemctl daemon-reload; systemctl start squatter`)
 
   await second.run('systemctl stop squatter')
   await computer.run(takeOver)
-  for (const machine of [second, third])
-    assert.match(await machine.run('curl -fsS 127.0.0.1:4151/stats'), /\[c *\] depth: 1 /)
+  // The first machine's message was only in the memory of the NSQ that was killed.
+  const bodies = await computer.run(`${AS_ADMIN}timeout 90 tsq tail --channel=c -n 2 t`)
+  assert.deepEqual(bodies.match(/^[\d.]+$/gm)?.toSorted(), HOSTS.slice(1))
 })

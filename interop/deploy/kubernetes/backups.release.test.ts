@@ -15,6 +15,8 @@ test('back up and restore the cluster', (t, release) =>
     // A retry of a message from after the backup would be stored again.
     await release.pausePublishing()
     for (const topic of ['invoices', 'orders']) await release.tsq(`topic delete --yes ${topic}`)
-    assert.match(await release.run(`${GUIDE.restoreCluster.trim()} 2>&1`), /restored 2 \w+ topics/)
+    // The running consumers create the topics again.
+    const restored = await release.run(`${GUIDE.restoreCluster.trim()} --replace --yes 2>&1`)
+    assert.match(restored, /restored 2 replicated topics/)
     return { dueBeforeMs }
   }))

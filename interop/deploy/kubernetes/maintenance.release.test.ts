@@ -1,9 +1,13 @@
 // The replicated chart is scaled, and its pods are evicted.
 
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { tsqImage } from '../images.ts'
 import { type Release, withRelease } from './release.ts'
+
+/** `tsq status` warns for this long of a node that has stopped without a drain. */
+const AWAITED_MS = 300_000
 
 const test = withRelease(async () => ({ image: await tsqImage(), isReplicated: true }))
 
@@ -39,6 +43,7 @@ test('scale to four and down to three', (t, release) =>
     )
     await scale(release, 3)
     await release.run('kubectl wait --for=delete pod/tsq-nsqd-3 --timeout=2m')
+    await sleep(AWAITED_MS)
   }))
 
 test('evict every pod, as fast as the disruption budgets allow', (t, release) =>

@@ -102,8 +102,8 @@ const AS_ADMINISTRATOR: typeof AS_APPLICATION = [
   ],
   ['tsq topic list --nsqd-http-address=10.0.0.12:4151', /nodes: 10.0.0.12:4151$/],
   [
-    'tsq topic set p partitions=1; tsq channel create p c; tsq pub p kept; tsq backup saved',
-    /not covered: .*t, u\n[^]*1 replicated/,
+    'tsq topic create p; tsq channel create p c; tsq pub p kept; tsq backup saved',
+    /^(?![^]*(?:not covered|the backup lacks))[^]*\d+ replicated topics/,
   ],
   ['tsq topic delete --yes p; tsq restore --topic=p saved; tsq tail p --channel=c -n 1', /^kept/m],
 ]

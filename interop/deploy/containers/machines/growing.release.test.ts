@@ -93,8 +93,8 @@ test('a single machine with full queues grows, and is then destroyed', async (t)
     tls: { ca: readFileSync(site.at('app/ca.pem'), 'utf8') },
   })
   const printed = await site.on('computer', `exec 2>&1\n${REST.join('')}`)
-  assert.equal(printed.match(/: OK, 1 partition$/gm)?.length, 4, printed)
-  assert.doesNotMatch(printed, /not covered|not included/)
+  assert.match(printed, /\b4 replicated topics/)
+  assert.doesNotMatch(printed, /not covered|the backup lacks/)
   assert.doesNotMatch(await site.on('a', 'sh ~/10.0.0.11/install.sh'), /restarting/)
 
   await engine.podman('rm', '--force', '--time=0', 'a')

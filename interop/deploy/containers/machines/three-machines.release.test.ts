@@ -53,7 +53,7 @@ const LATER: Record<string, (site: Site) => Promise<number | void>> = {
       for file in $(ls -r | head -2); do tsq restore --dry-run $file; done`
     assert.match(
       await site.on('a', script),
-      /^active\n15\nverified \d+ topics.*\nverified 1 partitioned/,
+      /^active\n15\nverified \d+ topics.*\nverified \d+ replicated topics/,
     )
     await site.shell(`tsq schedule delete daily
       for topic in $(tsq topic list | awk '/active$/ { print $1 }'); do tsq topic delete --yes $topic; done`)

@@ -1,4 +1,4 @@
-// The pages of a queue whose jobs are spread over the partitions of a replicated cluster.
+// The pages of a queue in a replicated cluster, before and after a change of its leader.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -15,7 +15,7 @@ const jobsOf = (data: string, length: number, delay?: string) =>
   Array.from({ length }, (_, i) => ({ id: `${data}-${i}`, data, delay }))
 
 test(
-  'the jobs of a partitioned queue are counted, listed and changed',
+  'the jobs of a replicated queue are counted, listed and changed',
   { skip: browserMissing() },
   async (t) => {
     await using cluster = await ReplicatedCluster.start({ natsServer: await natsProgram() })
