@@ -73,6 +73,7 @@ for (const { name, command } of await loadCommands(commands)) {
     // Only a replicated node can have a copy to drop.
     if (name === 'tsq stranded drop') assert.match(closed.err, /no nsqd has copy/)
     else if (name === 'tsq forget') assert.match(closed.err, /remembers no node lost:4151/)
+    else if (name === 'tsq cluster grow') assert.match(closed.err, /all topics are local/)
     else assert.equal(closed.code, 0, closed.err)
     assert.doesNotMatch(unknown.err + closed.err, /EPIPE|^ {4}at /m)
   })

@@ -12,12 +12,9 @@
 //
 // Why the prefixes differ:
 //
-// - A node's own logs each take a new epoch from a stored counter. With replication, that also passes the epochs that the replica
-//   streams record for its node id, so a node that has lost its disk does not repeat them.
-//   Without replication, nothing is left of a lost disk to count from. A new data path therefore starts at a random epoch, and a
-//   topic repeats the ids that it had on the lost one with a chance of 1 in 8,192.
-// - A spare node id is one that no replica stream records, which separates a shard's logs from those of the nodes. If a node takes
-//   that id later, its epochs start at the other end.
+// - A node's own logs each take a new epoch from a stored counter. Nothing is left of a lost disk to count from, so a new data path
+//   starts at a random epoch, and a topic repeats the ids that it had on the lost one with a chance of 1 in 8,192.
+// - A spare node id is a random one that no stream of a 0.9.0 node records. If a node has that id, its epochs start at the other end.
 // - The kinds of logs in shards have disjoint epochs. The catalog counts a topic's partitions, so each has its own epoch.
 // - A restore cannot know which prefixes the lost cluster has issued since the backup. It draws from two million that are reserved
 //   for it, so here a collision is improbable rather than impossible.

@@ -143,7 +143,7 @@ export async function empty(inquiry: Inquiry, host: HttpHost, route: Route): Res
   const isWhole = topic === undefined || host.broker.find(topic)?.settings.isPartitioned === true
   if (!isWhole && (await mayBeElsewhere(inquiry, host, topic))) {
     const detail =
-      'parameter "cluster" cannot empty a topic without partitions, which other nodes may have too; nothing was discarded. ' +
+      'parameter "cluster" cannot empty a local topic, which other nodes may have too; nothing was discarded. ' +
       'Send the request without it to each node, or use "tsq topic empty" or "tsq channel empty"'
     throw new HttpError(400, 'UNSUPPORTED_ARG', {}, detail)
   }
@@ -189,7 +189,7 @@ export async function move(inquiry: Inquiry, host: HttpHost, route: Route): Resp
   if (!members.isReplicated || isEphemeralName(request.query.get('channel') ?? ''))
     return here(inquiry, host, route)
   if (!isPartitioned(inquiry, host)) {
-    const reason = 'the topic is not partitioned, so a position holds on one node only'
+    const reason = 'the topic has no leader in the cluster, so a position holds on one node only'
     return here(alone(inquiry, reason), host, route)
   }
   type Position = Partial<ResponseBody<'Position'>>
