@@ -47,6 +47,12 @@ test('nsqd replicates only while no server is unverified or known not to sync', 
   }
 
   await using nsqd = await NsqdProcess.start({ flags: flagsWith(nats.monitors) })
+  // `tsq cluster install` asks this before any topic exists.
+  const hasCaughtUp = async (): Promise<boolean> => {
+    const { catch_up: found } = JSON.parse(await nsqd.get('/diagnosis'))
+    return found?.behind.length === 0 && found.error === undefined
+  }
+  await until('every NATS server is known to have caught up', hasCaughtUp, WAIT)
   await untilPublishGets(nsqd, /^200/)
   const server = nats.servers[2]!
   const config = readFileSync(server.configFile, 'utf8')

@@ -231,7 +231,7 @@ export class Replication implements ReplicationView {
     if (transport !== undefined)
       this.#time?.listen(transport.bus, Math.floor(broker.random() * 2 ** 52).toString(16))
     if (transport !== undefined) await this.#checkPeers(context, transport)
-    await coordinator?.readCatalog(signal, () => this.#endFirstAttempt!())
+    await coordinator?.readCatalog(signal, onFailure)
     // NATS has a quorum now, so after an outage the nodes on its machines can answer.
     await this.#time?.start()
     // The polls try again.

@@ -36,6 +36,8 @@ export interface StoredValue {
 export interface CatalogStore {
   /** The value with the lowest revision from this one on; undefined if there is none. */
   firstFrom(revision: number): Promise<StoredValue | undefined>
+  /** Creates the store, unless the last read has found it. @throws {StartupError} if the account forbids that. */
+  create?(): Promise<void>
   /**
    * Compare-and-set. Creates the store if necessary.
    *

@@ -38,7 +38,7 @@ export class CatalogFollower {
   }
 
   /** Must finish before the replicated topics are opened. @throws the abort reason. */
-  async read(signal: AbortSignal, onFailure: () => void): Promise<void> {
+  async read(signal: AbortSignal, onFailure: (reason: string) => void): Promise<void> {
     const { catalog, restored, topics } = this.#components
     const { broker, streams, own } = this.#context
     await retryForever(
@@ -46,12 +46,14 @@ export class CatalogFollower {
       signal,
       async () => {
         await catalog.refresh()
+        // Even without topics, one stream must show that NATS accepts the cluster, and how its servers are.
+        await this.#context.transport.catalog.create?.()
         await shareQueues(broker, catalog)
         await shareMissedValues(broker, catalog, streams.logger)
       },
       (error) => {
         streams.logger.warn(`cannot read the catalog yet - ${error.message}`, { about: 'cluster' })
-        onFailure()
+        onFailure(error.message)
       },
     )
     this.answeredMs = broker.clock.now()

@@ -235,7 +235,7 @@ export class Coordinator {
   }
 
   /** Must finish before the replicated topics are opened. @throws the abort reason. */
-  readCatalog(signal: AbortSignal, onFailure: () => void): Promise<void> {
+  readCatalog(signal: AbortSignal, onFailure: (reason: string) => void): Promise<void> {
     return this.#follower.read(signal, onFailure)
   }
 
@@ -245,6 +245,7 @@ export class Coordinator {
     this.peers.onStatus = (status) => this.#announcer.heard(status)
     this.peers.start()
     this.backlogs.start()
+    this.homes.start()
     void this.#ticker.run()
   }
 

@@ -150,6 +150,11 @@ export class Homes {
     move.hold = new PublishFailure('replication', text)
   }
 
+  /** Counts what has no replica, so that the node never reports too little. */
+  start(): void {
+    this.#findDue()
+  }
+
   /** Call once a second. */
   tick(): void {
     const { broker, clock } = this.#context

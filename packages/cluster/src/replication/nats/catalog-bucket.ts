@@ -1,5 +1,6 @@
 import type { CatalogStore, StoredValue } from '../transport.ts'
 import { codeOf, ERROR, type NatsRequests, parseResponse } from './api.ts'
+import { creationError } from './creation-errors.ts'
 import type { CatalogName, Names } from './names.ts'
 
 /** Room for some 50,000 topics. Accounts may require a limit. */
@@ -55,7 +56,7 @@ export class CatalogBucket implements CatalogStore {
         `the catalog entry of ${this.#catalog === 'catalog' ? 'topic' : 'schedule'} ${key} has ${value.length} bytes, and this NATS leaf node can return ${Math.floor(maxBytes)}: raise max_payload`,
       )
     }
-    if (!this.#exists) await this.#create()
+    await this.create()
     // Topic names may have empty parts between dots, which subjects may not.
     const subject = this.#names.catalogSubject(this.#catalog, key.replaceAll('.', '='))
     const headers = { 'Nats-Expected-Last-Subject-Sequence': String(revision) }
@@ -69,8 +70,9 @@ export class CatalogBucket implements CatalogStore {
     }
   }
 
-  async #create(): Promise<void> {
-    await this.#nats.streams.add({
+  async create(): Promise<void> {
+    if (this.#exists) return
+    const added = this.#nats.streams.add({
       name: this.#names.catalogStream(this.#catalog),
       subjects: [this.#names.catalogSubject(this.#catalog, '*')],
       retention: 'limits',
@@ -80,6 +82,9 @@ export class CatalogBucket implements CatalogStore {
       max_msgs_per_subject: 1,
       max_bytes: this.#isLimited ? MAX_BYTES : -1,
       deny_delete: true,
+    })
+    await added.catch((error: unknown) => {
+      throw creationError(error)
     })
     this.#exists = true
   }

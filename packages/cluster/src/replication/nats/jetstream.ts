@@ -1,6 +1,5 @@
 import type { StreamInfo } from '@nats-io/jetstream'
 import { type Logger, SILENT_LOGGER } from '@tsq/broker'
-import { StartupError } from '@tsq/daemon'
 
 import type { Trust } from '../../detection/trust.ts'
 import { HANDOVER_REQUEST_MS } from '../../detection/times.ts'
@@ -14,12 +13,10 @@ import {
   type Replicas,
   type StoredRecord,
   type RecordStream,
-  StreamExists,
-  lackOfServers,
-  StreamRefused,
 } from '../stream/replica-streams.ts'
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
 import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api.ts'
+import { creationError } from './creation-errors.ts'
 import { Names } from './names.ts'
 import { ReplicaHealth } from './health/replicas.ts'
 import { REAL_TIME } from './real-time.ts'
@@ -218,19 +215,7 @@ export class JetStreamReplicas implements ReplicaStreams {
         metadata: { tsq: '1', node_id: String(nodeId), key },
       })
     } catch (error) {
-      const code = codeOf(error)
-      if (code === ERROR.maxBytesRequired || code === ERROR.maxBytesTooLarge) {
-        const remedy = code === ERROR.maxBytesRequired ? 'set' : 'lower'
-        throw new StartupError(`NATS: ${reasonOf(error)}: ${remedy} --replicate-max-bytes`, {
-          cause: error,
-        })
-      }
-      const { message } = error as Error
-      if (code === ERROR.nameInUse) throw new StreamExists(message, { cause: error })
-      if (code === ERROR.tooFewServers || code === ERROR.notClustered)
-        throw lackOfServers(message, { cause: error })
-      const isAtLimit = code === ERROR.tooManyStreams || message.includes('insufficient storage')
-      throw isAtLimit ? new StreamRefused(message, { cause: error }) : error
+      throw creationError(error)
     }
   }
 
