@@ -14,6 +14,7 @@ const caughtBy =
   })
 const backup = caughtBy('nsqd/test/cluster-backup/backup.full')
 const restore = caughtBy('nsqd/test/cluster-backup/restore.full')
+const recreated = caughtBy('nsqd/test/cluster-backup/recreated.full')
 const otherTopics = caughtBy('nsqd/test/cluster-backup/other-topics.full')
 const snapshots = caughtBy('nsqd/test/cluster-backup/snapshots.full')
 const node = caughtBy('nsqd/test/cluster/restored-node.full')
@@ -88,6 +89,24 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     `${BACKUP}/running-nodes.js`,
     'old.length > 0',
     'false',
+  ),
+  recreated(
+    "lets a recreated topic's messages overtake the restored ones",
+    'broker/dist/src/channel/order/across/shared-keys.js',
+    'others.isLater === true',
+    'false',
+  ),
+  recreated(
+    'keeps the new messages from a channel that comes back',
+    `${BACKUP}/restored-entries.js`,
+    'kept.length > 0',
+    'false',
+  ),
+  recreated(
+    'repeats the dead letters that outlasted a deletion',
+    `${BACKUP}/restore.js`,
+    '!shareIds(saved, live)',
+    'true',
   ),
   otherTopics(
     "ignores a fenced leader's lease",

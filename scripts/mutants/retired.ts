@@ -106,7 +106,7 @@ export const RETIRED_MUTANTS: readonly Mutant[] = [
   removed(
     'restores a log without its partition',
     'cluster/dist/src/backup/restored-entries.js',
-    'removed.length > 0',
+    'added.length > 0',
     'false',
   ),
   migrated('seems idle until a promoted job is chosen', SHARED, 'this.#rounds.announce();', ''),

@@ -223,7 +223,7 @@ export {
   readEpochFile,
   TopicFolders,
 } from './storage/topic-folders.ts'
-export { decodeState, FRESH_STATE } from './storage/stored-state.ts'
+export { decodeState, FRESH_STATE, SCHEDULES_FORMAT } from './storage/stored-state.ts'
 export type { NamedState, TopicState } from './storage/stored-state.ts'
 export type { ClosedTopic } from './topic/closed-topic.ts'
 export { decodeRestored, encodeRestored, RESTORED_FILE } from './restored/restored-file.ts'

@@ -14,8 +14,15 @@ import { protectionText } from '@tsq/admin/protection'
 import { deadTopicName, recordTopicName, SILENT_LOGGER } from '@tsq/broker'
 
 import { Catalog, TOPICS } from '../partitions/catalog/catalog.ts'
-import type { Restore, TopicEntry } from '../partitions/catalog/entry.ts'
+import {
+  allPartitions,
+  type Restore,
+  type TopicEntry,
+  usedShards,
+  widthOf,
+} from '../partitions/catalog/entry.ts'
 import { protectorIn } from '../partitions/catalog/protection.ts'
+import { relatedTo } from '../partitions/conversion/sources.ts'
 import type { StreamPosition } from '../replication/metrics.ts'
 import { pause } from '../replication/retry.ts'
 import { StreamLost } from '../replication/stream/fenced-appender.ts'
@@ -32,12 +39,23 @@ import { BackupError } from './envelope.ts'
 import { decodePart } from './format.ts'
 import type { OnProgress } from './progress.ts'
 import {
+  chooseMoves,
+  contestedShards,
+  isRecreated,
+  type Moves,
+  obstacleTo,
+  relocate,
+  shareIds,
+  sourceOf,
+} from './recreated.ts'
+import {
   beginRestore,
   type EntryContext,
   finishRestore,
   idPrefixSource,
   restoreIn,
   restoreSchedule,
+  restoreScopes,
 } from './restored-entries.ts'
 import { type LogCopy, writeLogs } from './restored-logs.ts'
 import { RunningNodes } from './running-nodes.ts'
@@ -52,7 +70,7 @@ import {
   wasDeleted,
 } from './saved.ts'
 import { ShardFollower } from './shard-follower.ts'
-import { mayHavePending } from './shard-logs.ts'
+import { mayHavePending, type ShardLog } from './shard-logs.ts'
 import { ShardWriter } from './shard-writer.ts'
 import { countUnfinished } from './unfinished.ts'
 
@@ -83,7 +101,8 @@ export type ReadRange = (from: number, to: number) => AsyncIterable<Buffer>
  * - `begin`: the entry is written, and then the logs.
  * - `resume`: an earlier run has written the entry.
  * - `done`: an earlier run has written everything.
- * - `skip`: the topic has been partitioned since the backup, whose entry therefore does not fit. Only its schedules are written.
+ * - `skip`: the topic has been partitioned since the backup, whose logs therefore do not fit. Its schedules are written, and
+ *   so are its settings and channels if it has one partition.
  */
 type TopicStep = 'begin' | 'resume' | 'done' | 'skip'
 
@@ -115,7 +134,9 @@ class ClusterRestore {
   /** By shard, the term in which the logs were written. */
   readonly #terms = new Map<number, number>()
   readonly #notes = new Set<string>()
-  readonly #problems: string[] = []
+  readonly #problems = new Set<string>()
+  /** By recreated topic, why it cannot keep its messages. */
+  readonly #obstacles = new Map<string, string>()
   readonly #usedPrefixes = new Set<number>()
   readonly #summary: ClusterBackupReport
   #doneBytes = 0
@@ -161,16 +182,14 @@ class ClusterRestore {
   // ---- Deciding -------------------------------------------------------------------------------------------------
 
   /** Returns the topics that need work. @throws {BackupError} if one would lose messages. */
-  async #plan(topics: readonly SavedTopic[]): Promise<SavedTopic[]> {
-    const context = this.#context
-    await persistently(context, 'read the catalog', () => this.#catalog.refresh())
-    for (const shard of new Set(topics.flatMap((topic) => this.#shardsWith(topic)))) {
-      const view = await viewOfShard(context, shard)
-      if (view !== undefined) await this.#followerOf(shard, view.key).catchUp()
-    }
+  async #plan(selected: readonly SavedTopic[]): Promise<SavedTopic[]> {
+    await persistently(this.#context, 'read the catalog', () => this.#catalog.refresh())
+    await this.#readShardsOf(selected)
     await this.#nodes.checkVersions()
+    const topics = this.#place(selected)
+    await this.#readShardsOf(topics.filter(({ moves }) => moves !== undefined))
     const conflicts = topics.filter((topic) => this.#isInTheWay(topic))
-    if (conflicts.length > 0) throw conflictOf(conflicts)
+    if (conflicts.length > 0) throw conflictOf(conflicts, this.#obstacles)
     for (const topic of topics) this.#checkReplacement(topic)
     for (const logs of [
       ...Array.from(this.#backup.shards.values(), (shard) => shard.logs),
@@ -183,11 +202,81 @@ class ClusterRestore {
     return topics.filter((topic) => this.#needsWork(topic))
   }
 
-  /** The shards of the backup's logs, and those of the partitions that a replacement would discard. */
-  #shardsWith({ name, logs }: SavedTopic): number[] {
-    const layout = this.#options.replaces ? this.#catalog.get(name)?.layout : undefined
-    const live = [...(layout?.partitions ?? []), ...(layout?.retired ?? [])]
-    return [...new Set([...logs.keys(), ...live.map(({ shard }) => shard)])]
+  async #readShardsOf(topics: readonly SavedTopic[]): Promise<void> {
+    for (const shard of new Set(topics.flatMap((topic) => this.#shardsWith(topic)))) {
+      const view = await viewOfShard(this.#context, shard)
+      if (view !== undefined) await this.#followerOf(shard, view.key).catchUp()
+    }
+  }
+
+  /** The shards of the backup's logs, and those of the partitions that the restore would discard or retire. */
+  #shardsWith(topic: SavedTopic, live = this.#catalog.get(topic.name)): number[] {
+    const isAffected = this.#options.replaces || isRecreated(topic, live)
+    const partitions = isAffected ? allPartitions(live?.layout) : []
+    return [...new Set([...topic.logs.keys(), ...partitions.map(({ shard }) => shard)])]
+  }
+
+  #liveLog(
+    { name }: SavedTopic,
+    shard: number,
+    live = this.#catalog.get(name),
+  ): ShardLog | undefined {
+    const log = this.#followers.get(shard)?.logs.byName.get(name)
+    return log === undefined || wasDeleted(log, live) ? undefined : log
+  }
+
+  /** Moves the backup's logs out of the shards of recreated topics. Dead letters and records go with their topic. */
+  #place(topics: readonly SavedTopic[]): SavedTopic[] {
+    const used = usedShards(this.#catalog.entries)
+    const channelsOf = (name: string): string[] =>
+      topics.find((one) => one.name === name)?.entry?.channels.map((one) => one.name) ?? []
+    const recordedFor = ({ name }: SavedTopic): Restore | undefined =>
+      restoreIn(this.#catalog.get(name), this.#backup.id)
+    const placed = new Map<SavedTopic, Moves>()
+    for (const topic of topics) {
+      const recorded = recordedFor(topic)?.moves
+      if (topic.entry?.layout === undefined) continue
+      if (recorded === undefined && !isRecreated(topic, this.#catalog.get(topic.name))) continue
+      const related = relatedTo(topic.name, topics, channelsOf).filter(
+        ({ entry }) => !entry?.layout,
+      )
+      const moves = recorded ?? this.#movesFor(topic, related, used)
+      if (moves === undefined) continue
+      used.push(...Object.values(moves))
+      for (const other of related) placed.set(other, this.#following(other, moves))
+      placed.set(topic, moves)
+    }
+    return topics.map((topic) => {
+      const recorded = recordedFor(topic)
+      const moves = recorded === undefined ? placed.get(topic) : recorded.moves
+      return moves === undefined ? topic : relocate(topic, moves)
+    })
+  }
+
+  /** For a recreated topic. Undefined unless it keeps its messages. */
+  #movesFor(
+    topic: SavedTopic,
+    related: readonly SavedTopic[],
+    used: readonly number[],
+  ): Moves | undefined {
+    if (this.#options.replaces) return undefined
+    const live = this.#catalog.get(topic.name)!
+    const [older] = this.#nodes.lacking('homes')
+    const liveLogs = this.#shardsWith(topic).flatMap((shard) => this.#liveLog(topic, shard) ?? [])
+    const obstacle = older === undefined ? obstacleTo(topic, liveLogs) : `${older} runs tsq 0.9.0`
+    const moves = obstacle === undefined ? chooseMoves(topic, related, live, used) : undefined
+    if (moves === undefined)
+      this.#obstacles.set(topic.name, obstacle ?? 'together they have too many partitions')
+    return moves
+  }
+
+  /** Dead letters may have outlasted their topic's deletion. A copy in another shard would repeat them. */
+  #following(topic: SavedTopic, moves: Moves): Moves {
+    const entries = Object.entries(moves).filter(([from]) => {
+      const [saved, live] = [topic.logs.get(Number(from)), this.#liveLog(topic, Number(from))]
+      return saved !== undefined && (live === undefined || !shareIds(saved, live))
+    })
+    return Object.fromEntries(entries)
   }
 
   /** Undefined if the restore leaves the messages that the topic has now. */
@@ -195,8 +284,8 @@ class ClusterRestore {
     if (!this.#discards(topic, live)) return undefined
     const totals = new Map<string, number>()
     for (const shard of this.#shardsWith(topic)) {
-      const log = this.#followers.get(shard)?.logs.byName.get(topic.name)
-      if (log === undefined || wasDeleted(log, live)) continue
+      const log = this.#liveLog(topic, shard, live)
+      if (log === undefined) continue
       if (topic.logs.has(shard) && this.#placeOf(topic, shard, live) === 'restored') continue
       for (const [channel, count] of countUnfinished(log))
         totals.set(channel, (totals.get(channel) ?? 0) + count)
@@ -227,15 +316,14 @@ class ClusterRestore {
   }
 
   #placeOf(topic: SavedTopic, shard: number, live: TopicEntry | undefined): LogPlace {
-    const follower = this.#followers.get(shard)
-    const present = follower?.logs.byName.get(topic.name)
-    if (present === undefined || wasDeleted(present, live)) return 'free'
+    const present = this.#liveLog(topic, shard, live)
+    if (present === undefined) return 'free'
     const { epoch, idPrefixes } = present.state
     const restored = restoreIn(live, this.#backup.id)?.idPrefixes[shard]
     if (restored !== undefined && idPrefixes.includes(restored)) return 'restored'
     const saved = topic.logs.get(shard)!.state
     const isOriginal =
-      follower!.key === this.#backup.shards.get(shard)!.key &&
+      this.#followers.get(shard)!.key === this.#backup.shards.get(sourceOf(topic, shard))!.key &&
       epoch === saved.epoch &&
       idPrefixes.includes(saved.idPrefixes[0]!)
     if (isOriginal && topic.entry?.layout === undefined) return 'newer'
@@ -245,8 +333,15 @@ class ClusterRestore {
   #isInTheWay(topic: SavedTopic, live = this.#catalog.get(topic.name)): boolean {
     const step = this.#stepOf(topic, live)
     if (this.#options.replaces || step === 'skip') return false
-    if (step === 'begin' && live?.layout !== undefined) return true
+    if (step === 'begin' && live?.layout !== undefined && !fitsBeside(topic, live)) return true
     return topic.logs.keys().some((shard) => this.#placeOf(topic, shard, live) === 'occupied')
+  }
+
+  /** Whether a topic that had no partitions in the backup can get its settings and channels. More partitions fix the keys. */
+  #takesScopes({ entry }: SavedTopic, live: TopicEntry | undefined): boolean {
+    if (entry === undefined || widthOf(live?.layout) !== 1 || live!.layout!.isRestoring)
+      return false
+    return this.#nodes.lacking('homes').length === 0
   }
 
   /** Whether the restore would discard messages that the topic has now. */
@@ -271,21 +366,29 @@ class ClusterRestore {
     )
   }
 
-  #needsWork(topic: SavedTopic): boolean {
+  #needsWork(topic: SavedTopic, live = this.#catalog.get(topic.name)): boolean {
     const { name, logs } = topic
-    const live = this.#catalog.get(name)
     const step = this.#stepOf(topic, live)
     if (step === 'done' && logs.size > 0) {
       this.#notes.add(
         `topic ${name} was already restored from this backup, and is left as it is; to start over, delete it first`,
       )
-    } else if (step === 'skip') {
-      const but = topic.schedules.length > 0 ? ', except for its schedules' : ''
-      const text = `topic ${name} was not restored${but}: it has been partitioned since the backup`
-      if (logs.values().some(mayHavePending)) this.#problems.push(text)
-      else this.#notes.add(text)
+    } else if (step === 'begin' && live?.layout !== undefined && !this.#options.replaces) {
+      this.#notes.add(
+        `topic ${name} was created again since the backup, and keeps its new messages`,
+      )
     }
-    return step !== 'skip'
+    if (step !== 'skip') return true
+    const takesScopes = this.#takesScopes(topic, live)
+    const cause = 'it has been partitioned since the backup'
+    const lacksMessages = [...logs].some(
+      ([shard, log]) => mayHavePending(log) && this.#placeOf(topic, shard, live) !== 'restored',
+    )
+    if (lacksMessages)
+      this.#problems.add(`the messages of topic ${name} were not restored: ${cause}`)
+    if (!takesScopes && topic.entry !== undefined)
+      this.#notes.add(`the settings and channels of topic ${name} were not restored: ${cause}`)
+    return takesScopes
   }
 
   // ---- Writing --------------------------------------------------------------------------------------------------
@@ -309,6 +412,10 @@ class ClusterRestore {
     for (const shard of shards) after[shard] = await this.#ensureStream(shard)
     for (const topic of topics) {
       if (topic.entry === undefined && topic.logs.size === 0) continue
+      if (this.#stepOf(topic, this.#catalog.get(topic.name)) === 'skip') {
+        await this.#writeScopes(topic)
+        continue
+      }
       await this.#update(topic, (entry) => {
         if (this.#stepOf(topic, entry) !== 'begin') return false
         if (this.#isInTheWay(topic, entry)) throw conflictOf([topic])
@@ -328,6 +435,14 @@ class ClusterRestore {
         return true
       })
     }
+  }
+
+  #writeScopes(topic: SavedTopic): Promise<void> {
+    return this.#update(topic, (entry) => {
+      if (!this.#needsWork(topic, entry)) return false
+      restoreScopes(entry, topic.entry!, this.#entryContext)
+      return true
+    })
   }
 
   #update({ name }: SavedTopic, edit: (entry: TopicEntry) => boolean): Promise<void> {
@@ -366,9 +481,11 @@ class ClusterRestore {
       try {
         await follower.catchUp()
         const copies = await this.#copiesFor(follower, restores)
-        const [from, to] = this.#backup.offsets.get(shard)!
-        const records = decodePart(this.#read(from, to), to - from)
-        await writeLogs(writer, shard, copies, records, (bytes) => this.#count(shard, bytes))
+        for (const [source, some] of Map.groupBy(copies, (copy) => copy.source)) {
+          const [from, to] = this.#backup.offsets.get(source)!
+          const records = decodePart(this.#read(from, to), to - from)
+          await writeLogs(writer, shard, some, records, (bytes) => this.#count(shard, bytes))
+        }
         this.#terms.set(shard, writer.term)
         return
       } catch (cause) {
@@ -415,7 +532,14 @@ class ClusterRestore {
         }),
       )
       const epoch = logs.lastEpoch + 1 + copies.length
-      copies.push({ log, restore, deletedChannels, channelsWithDeadLetters, epoch })
+      copies.push({
+        log,
+        source: sourceOf(topic, shard),
+        restore,
+        deletedChannels,
+        channelsWithDeadLetters,
+        epoch,
+      })
     }
     return copies
   }
@@ -468,9 +592,23 @@ class ClusterRestore {
   }
 }
 
-function conflictOf(topics: readonly SavedTopic[]): BackupError {
-  const names = topics.map(({ name }) => name).join(', ')
+/** Whether the plan for a recreated topic holds for this entry. */
+function fitsBeside(topic: SavedTopic, live: TopicEntry): boolean {
+  if (topic.moves === undefined || !isRecreated(topic, live)) return false
+  return contestedShards(topic, live).length === 0
+}
+
+function conflictOf(
+  topics: readonly SavedTopic[],
+  obstacles?: ReadonlyMap<string, string>,
+): BackupError {
+  const names = topics
+    .map(({ name }) => {
+      const obstacle = obstacles?.get(name)
+      return obstacle ? `${name} (which cannot run beside the backup's: ${obstacle})` : name
+    })
+    .join(', ')
   return new BackupError(
-    `the cluster already has ${names}: choose other topics with --topic, or pass --replace to discard the messages that these have now`,
+    `the cluster already has ${names}: choose other topics with --topic, or pass --replace to discard the messages that these have now. To lose none, first stop their producers and let the consumers finish`,
   )
 }

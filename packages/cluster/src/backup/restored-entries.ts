@@ -7,6 +7,7 @@ import {
   applyChange,
   beginChange,
   markImplied,
+  NEVER_SET,
 } from '../partitions/catalog/changes.ts'
 import {
   allPartitions,
@@ -39,7 +40,8 @@ export function restoreIn(entry: TopicEntry | undefined, backup: string): Restor
 
 /**
  * Starts the restore of a topic. The entry gets none of the backup's tombstones and operations, because they would apply to messages
- * that the cluster has now. A partitioned topic of the same name is deleted in the same write.
+ * that the cluster has now. A partitioned topic of the same name is deleted in the same write if the restore replaces it. Otherwise
+ * its partitions are retired.
  */
 export function beginRestore(
   entry: TopicEntry,
@@ -51,22 +53,31 @@ export function beginRestore(
   const { backup, nowMs, newIdPrefix } = context
   const versions = [...logs.values()].map(({ state }) => state.catalogVersion ?? 0)
   entry.version = Math.max(entry.version, saved?.version ?? 0, ...versions)
-  if (entry.layout !== undefined) {
+  if (entry.layout !== undefined && context.replaces) {
     beginChange(entry, nowMs)
     applyChange(entry, { kind: 'delete' })
   }
   beginChange(entry, nowMs)
   const { version } = entry
   const idPrefixes = Object.fromEntries([...logs.keys()].map((shard) => [shard, newIdPrefix()]))
-  entry.restore = { backup, version, idPrefixes, after }
+  entry.restore = { backup, version, idPrefixes, moves: topic.moves, after }
   // A script may still repeat a request that was applied before the backup.
   addRequests(entry, saved?.requests ?? [])
   if (saved?.layout === undefined) {
     if (saved !== undefined) copyScopes(entry, saved, context.replaces)
     return
   }
+  const kept = allPartitions(entry.layout).map(({ shard, idPrefix }): Partition => ({
+    shard,
+    idPrefix,
+    movedAt: version,
+    isLater: true,
+  }))
+  entry.layout = undefined
+  if (kept.length > 0) replayToNewChannels(entry, saved)
   // The restored messages were routed and deduplicated by the backup's settings.
-  entry.settings = {}
+  const { protected: protection } = entry.settings
+  entry.settings = protection === undefined ? {} : { protected: protection }
   for (const channel of entry.channels) delete channel.settings['order_by']
   copyScopes(entry, saved, true)
   entry.restore = { ...entry.restore, countSince: countSince(saved) }
@@ -82,10 +93,11 @@ export function beginRestore(
     .map((shard): Partition => ({ shard, idPrefix: newIdPrefix(), movedAt: version }))
   const { partitions, retired, formerCounts, joinsNumbers, hadSplitNumbers, rekeyedAt } =
     saved.layout
+  const added = [...removed, ...kept]
   entry.layout = {
     generation: version,
     partitions: partitions.map(renew),
-    retired: removed.length > 0 ? [...(retired ?? []).map(renew), ...removed] : retired?.map(renew),
+    retired: added.length > 0 ? [...(retired ?? []).map(renew), ...added] : retired?.map(renew),
     formerCounts,
     ...(joinsNumbers && { joinsNumbers }),
     ...(hadSplitNumbers && { hadSplitNumbers }),
@@ -93,6 +105,25 @@ export function beginRestore(
     isRestoring: true,
   }
   entry.partitionCount = Math.max(entry.partitionCount, saved.partitionCount)
+}
+
+/**
+ * Gives the channels that come back all that the live logs still have. The restored logs start at this version, and so skip the seeks.
+ * A channel that the live topic has had may have finished those messages.
+ */
+function replayToNewChannels(entry: TopicEntry, saved: TopicEntry): void {
+  for (const { name: channel, created } of saved.channels) {
+    if (created === undefined || entry.channels.some(({ name }) => name === channel)) continue
+    applyChange(entry, { kind: 'seek', channel, place: { kind: 'beginning' }, keepsUnread: false })
+  }
+}
+
+/** Gives a topic with one partition the settings, channels and pauses that it had without partitions. */
+export function restoreScopes(entry: TopicEntry, saved: TopicEntry, context: EntryContext): void {
+  const { partitions: _, ...settings } = saved.settings
+  beginChange(entry, context.nowMs)
+  addRequests(entry, saved.requests)
+  copyScopes(entry, { ...saved, settings }, context.replaces)
 }
 
 /** Lets a partitioned topic take publishes. */
@@ -113,7 +144,8 @@ function copyScopes(entry: TopicEntry, saved: TopicEntry, replaces: boolean): vo
     applyChange(entry, { kind: 'set', channel, values: Object.fromEntries(values) })
     // Only partitioned topics have such values, and all of theirs have just been copied.
     markImplied(to, impliedIn(from))
-    if (from.paused !== undefined && (replaces || to.paused === undefined)) {
+    const isUnset = (to.paused?.version ?? NEVER_SET) === NEVER_SET
+    if (from.paused !== undefined && (replaces || isUnset)) {
       applyChange(entry, { kind: 'pause', channel, paused: from.paused.value })
     }
   }

@@ -12,6 +12,8 @@ import type { ShardWriter } from './shard-writer.ts'
 /** A log of the backup, and what it becomes in the cluster. */
 export interface LogCopy {
   readonly log: ShardLog
+  /** Its shard in the backup. */
+  readonly source: number
   /** Higher than every epoch in the shard, so that it replaces another log of its name. */
   readonly epoch: number
   readonly restore: Restore
@@ -25,7 +27,7 @@ export interface LogCopy {
  * Appends logs to a shard. A log's state comes last: without it the log does not exist, so an interrupted restore leaves only records
  * that the next leader purges.
  *
- * @param records the shard's records in the backup.
+ * @param records those of the copies' shard in the backup.
  */
 export async function writeLogs(
   writer: ShardWriter,

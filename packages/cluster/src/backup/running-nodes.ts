@@ -55,6 +55,11 @@ export class RunningNodes {
     if (old.length > 0) throw new BackupError(tooOldText(old))
   }
 
+  /** The addresses of the nodes that lack a feature. Call after {@link checkVersions}. */
+  lacking(feature: string): string[] {
+    return this.all.filter(({ features }) => !features.includes(feature)).map((one) => one.address)
+  }
+
   /** The node that announces this term of a shard. */
   leaderOf(shard: number, term: number): Status | undefined {
     return this.all.find(({ shards }) =>

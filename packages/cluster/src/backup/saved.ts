@@ -4,7 +4,12 @@ import { deadTopicName, isDeadLetterTopic, MAX_PARTITIONS, recordTopicName } fro
 import type { TopicName } from '@tsq/protocol'
 
 import { TOPICS } from '../partitions/catalog/catalog.ts'
-import { allPartitions, outcomeOf, type TopicEntry } from '../partitions/catalog/entry.ts'
+import {
+  allPartitions,
+  outcomeOf,
+  type Restore,
+  type TopicEntry,
+} from '../partitions/catalog/entry.ts'
 import * as json from '../json-codec.ts'
 import { readRecord } from '../replication/record/record.ts'
 import { SCHEDULES, type ScheduleEntry } from '../partitions/catalog/schedule-entry.ts'
@@ -43,6 +48,8 @@ export interface SavedTopic {
   /** By shard. */
   readonly logs: ReadonlyMap<number, ShardLog>
   readonly schedules: readonly ScheduleEntry[]
+  /** Set if the topic is restored beside a recreated one. Its entry and logs then name their shards in the cluster. */
+  readonly moves?: Restore['moves']
 }
 
 export interface ClusterBackupReport {

@@ -3,13 +3,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { encodeRestored, RESTORED_FILE } from '@tsq/broker'
 import { settingsOf } from '@tsq/cluster'
 import { BackupTool } from '@tsq/cluster/testing'
 import { type ChannelName, type TopicName } from '@tsq/protocol'
 
 import { TOPIC } from '../cluster/simulation/clients.ts'
 import type { SimulatedCluster } from '../cluster/simulation/cluster.ts'
-import { CHANNEL, clusterWith, idsOf, leaderOf, subscribe } from '../cluster/support.ts'
+import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from '../cluster/support.ts'
 import {
   assertDelivered,
   backUp,
@@ -127,6 +128,72 @@ test("on nodes of 0.9.0, an unpartitioned topic gets its settings and channels, 
   )
 })
 
+test("a topic that has got its home since a backup of 0.9.0 gets that backup's settings, channels and pauses", async () => {
+  const cluster = emptyCluster(2)
+  await startReleased(cluster)
+  const audit = 'audit' as ChannelName
+  await cluster.change({ kind: 'set', values: { max_attempts: 5, ttl: '1h' } })
+  await cluster.change({ kind: 'pause', channel: audit, paused: true })
+  await cluster.change({ kind: 'pause', paused: true })
+  const { file } = await backUp(cluster)
+
+  const target = emptyCluster()
+  await startNodes(target)
+  await target.change({ kind: 'set', values: { max_attempts: 9 } })
+  await publish(target, range(0, 4))
+  const { otherTopics, notes, problems } = await restore(target, file)
+  assert.deepEqual([otherTopics, notes, problems], [[TOPIC], [], []])
+  const entry = target.listening[0]!.coordinator.catalog.get(TOPIC)!
+  assert.deepEqual(settingsOf(entry), { partitions: 1, max_attempts: 9, ttl: '1h' })
+  assert.deepEqual([entry.paused?.value, entry.channels[0]!.paused?.value], [true, true])
+  await target.change({ kind: 'pause', paused: false })
+  await target.change({ kind: 'pause', channel: audit, paused: false })
+  assertDelivered(await consume(target, 2_000, TOPIC, audit), range(0, 4))
+})
+
+for (const first of ['cluster', 'node']) {
+  test(`0.9.0's backups of a cluster and a node lose nothing unreported if the ${first} is restored first`, async () => {
+    const cluster = emptyCluster(2)
+    cluster.hasSchedules = true
+    await startReleased(cluster)
+    const original = cluster.listening[0]!
+    await cluster.change({ kind: 'create', channel: CHANNEL })
+    for (const id of range(0, 4)) assert.ok(await publishTo(cluster, original, { id, key: id }))
+    await cluster.timeline.pass(2_000)
+    const files = original.files.afterKill()
+    files.remove('/data/topics/.home')
+    files.replace(`/data/${RESTORED_FILE}`, encodeRestored(new Map([[TOPIC, null]])), true)
+    await cluster.change({ kind: 'set', values: { max_attempts: 5 } })
+    await cluster.change({ kind: 'create', channel: 'audit' as ChannelName })
+    // One scheduled message is pending, which only the cluster's backup has.
+    for (const every of ['20s', '24h']) {
+      const definition = { topic: TOPIC, every, body: '{"id":9}' }
+      await cluster.timeline.wait(original.schedules!.schedules.set({ name: 'tick' }, definition))
+      await cluster.timeline.pass(20_000)
+    }
+    const { file } = await backUp(cluster)
+
+    const target = emptyCluster()
+    target.hasSchedules = true
+    await startNodes(target)
+    const problems: string[] = []
+    const steps = [
+      async () => void problems.push(...(await restore(target, file)).problems),
+      async () => void target.add(7, files),
+    ]
+    for (const step of first === 'cluster' ? steps : steps.toReversed()) {
+      await step()
+      await target.timeline.pass(15_000)
+    }
+    const entry = target.listening[0]!.coordinator.catalog.get(TOPIC)!
+    assert.deepEqual(settingsOf(entry), { partitions: 1, max_attempts: 5 })
+    assert.deepEqual(entry.channels.map(({ name }) => name).toSorted(), ['audit', CHANNEL])
+    assert.equal((await backUp(target)).report.schedules, 1)
+    assertDelivered(await consume(target), [...range(0, 4), ...(first === 'cluster' ? [9] : [])])
+    assert.match(problems.join(), first === 'cluster' ? /^$/ : /messages .* were not restored/)
+  })
+}
+
 test('a schedule is restored with its progress and its pending messages', async () => {
   const cluster = emptyCluster(2)
   cluster.hasSchedules = true
@@ -156,19 +223,19 @@ test('a schedule is restored with its progress and its pending messages', async 
 
 test('a topic that has been partitioned since the backup gets its schedules, and is not counted', async () => {
   const [cluster, target] = [emptyCluster(2), emptyCluster()]
-  for (const one of [cluster, target]) {
-    one.hasSchedules = true
-    await startNodes(one)
-    await one.timeline.pass(1_000)
-  }
+  cluster.hasSchedules = target.hasSchedules = true
+  await startReleased(cluster)
+  await startNodes(target)
+  await target.timeline.pass(1_000)
   const definition = { topic: TOPIC, every: '10s', body: '{"id":7}' }
   const { schedules } = cluster.listening[0]!.schedules!
   await cluster.timeline.wait(schedules.set({ name: 'tick' }, definition))
+  await cluster.change({ kind: 'set', values: { max_attempts: 5 } })
   const { file } = await backUp(cluster)
   await target.change({ kind: 'set', values: { partitions: 2 } })
   const { otherTopics, notes } = await restore(target, file)
   assert.deepEqual(otherTopics, [])
-  assert.match(notes.join(), /was not restored, except for its schedules/)
+  assert.match(notes.join(), /the settings and channels of topic invoices were not restored/)
   assert.ok((await consume(target, 25_000)).ids.includes(7))
 })
 

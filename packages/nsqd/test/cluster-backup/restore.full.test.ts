@@ -61,7 +61,6 @@ test('a restore wins over an earlier deletion, discards what was published since
   await cluster.timeline.pass(4_000)
   // A producer recreates the topic.
   await publish(cluster, [100])
-  await assert.rejects(restore(cluster, file), /the cluster already has invoices/)
   const { notes } = await restore(cluster, file, { replaces: true })
   assert.match(notes.join(), /discarded the current messages of topic invoices \(1 unfinished/)
   await publish(cluster, range(15, 25))

@@ -373,7 +373,7 @@ function atLeast(
 
 /** The shards that a topic needs besides its existing ones, in order to have `count` partitions. */
 export function furtherShards(
-  { usedShards, homeShard, requiredShard, createdShards = [] }: Placement,
+  { usedShards, homeShard, requiredShard, createdShards = [] }: Omit<Placement, 'spareNodeId'>,
   count: number,
   existing: readonly Pick<Partition, 'shard'>[],
 ): number[] {
@@ -404,7 +404,9 @@ export function finishResize(entry: TopicEntry, paused: Layout, placement: Place
   if (count !== layout.partitions.length) entry.settings['partitions'] = { value: count, version }
   entry.layout = {
     generation: version,
-    partitions: all.slice(0, count).map((one) => ({ ...one, isDrained: undefined })),
+    partitions: all
+      .slice(0, count)
+      .map((one) => ({ ...one, isDrained: undefined, isLater: undefined })),
     retired: all.slice(count),
     formerCounts: { ...layout.formerCounts, [layout.partitions.length]: version },
     ...((layout.joinsNumbers ?? migrates) && { joinsNumbers: true }),

@@ -101,6 +101,7 @@ const PARTITIONS = array(
     idPrefix: 'idPrefix',
     movedAt: 'movedAt',
     isDrained: 'isDrained',
+    isLater: 'isLater',
   }),
 )
 
@@ -169,6 +170,7 @@ const ENTRY = object<TopicEntry>({
       backup: 'backup',
       version: 'version',
       idPrefixes: 'idPrefixes',
+      moves: 'moves',
       countSince: 'countSince',
       after: 'after',
     }),

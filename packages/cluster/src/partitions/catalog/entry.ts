@@ -62,6 +62,8 @@ export interface Partition {
   readonly movedAt?: number | undefined
   /** Set on a retired partition that has no message, id or schedule. It may still have dead letters and records. */
   readonly isDrained?: true | undefined
+  /** Set on a partition that a restore has retired. Its messages are newer than the restored ones. */
+  readonly isLater?: true | undefined
 }
 
 export interface Layout {
@@ -133,6 +135,8 @@ export interface Restore {
   readonly version: number
   /** By shard, the id prefix of the restored log. */
   readonly idPrefixes: Readonly<Record<string, number>>
+  /** By its shard in the backup, the shard of a log that has made way for the logs of a recreated topic. */
+  readonly moves?: Readonly<Record<string, number>> | undefined
   /** The {@link countSince} of the backup, since a restore gives the count a new version. */
   readonly countSince?: number | undefined
   /** By shard, the last record of its stream before the restore. The restored logs depend on no record up to there. */

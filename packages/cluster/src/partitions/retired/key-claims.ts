@@ -73,6 +73,7 @@ export class KeyClaims {
       version,
       seed: created >>> 0,
       retiredAtMs: own && Math.max(generation, own.movedAt ?? 0),
+      isLater: own?.isLater,
       ids: others.map(({ shard }) => shard),
       ask: (shard, channel, claims) => {
         const winsTies = order.indexOf(from) < order.indexOf(shard)

@@ -20,6 +20,8 @@ export interface OtherLogs {
   readonly seed: number
   /** When this log stopped taking publishes, in Unix ms; undefined while it takes them. */
   readonly retiredAtMs: number | undefined
+  /** Set if this retired log's messages are newer than those of the others. It then has no backlog that goes first. */
+  readonly isLater?: boolean | undefined
   readonly ids: readonly number[]
   /** @throws if that log cannot tell now. */
   ask(id: number, channel: ChannelName, claims: readonly KeyClaim[]): Promise<KeyAnswer>

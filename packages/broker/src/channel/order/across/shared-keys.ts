@@ -45,6 +45,8 @@ export class SharedKeys {
   readonly #rounds: Rounds
   readonly #places = new Places()
   readonly #hash = new Int32Array(3)
+  /** When this log's backlog ended; undefined if it has none. */
+  readonly #retiredAtMs: number | undefined
   /** The lowest place of a message that has not started. */
   readonly #lowest: number
   /** No message outside the index has a lower place, because messages are indexed in order. */
@@ -57,7 +59,8 @@ export class SharedKeys {
     this.#log = log
     this.#state = state
     this.#context = context
-    this.#reached = this.#lowest = others.retiredAtMs === undefined ? EARLIEST_TIME : BACKLOG
+    this.#retiredAtMs = others.isLater === true ? undefined : others.retiredAtMs
+    this.#reached = this.#lowest = this.#retiredAtMs === undefined ? EARLIEST_TIME : BACKLOG
     this.#maySeemIdle = others.retiredAtMs !== undefined
     this.#rounds = new Rounds(others, context, {
       blocked: log.index.blocked,
@@ -115,7 +118,7 @@ export class SharedKeys {
     const { frames, dueOrder } = this.#log
     if (!frames.find(sequence)) return undefined
     const { dueMs } = frames
-    const { retiredAtMs } = this.others
+    const retiredAtMs = this.#retiredAtMs
     // A retired log gets only deferred messages, and those for one channel, such as returned dead letters.
     if (retiredAtMs !== undefined && dueMs === 0) return BACKLOG
     const timeMs =
