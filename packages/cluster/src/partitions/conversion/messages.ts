@@ -60,6 +60,8 @@ export interface Report {
   readonly topic?: LocalTopic | undefined
   /** Whether the node's own log has ever had a message. */
   readonly isUsed: boolean
+  /** Whether the node has the topic, and does not replicate it. A node of 0.9.0 does not say. */
+  readonly isLocal?: boolean | undefined
   /** The version of the catalog entry that {@link topic} includes. */
   readonly version: number
   readonly freeDiskBytes?: number | undefined
@@ -131,6 +133,7 @@ export const REPORT = json.object<Report>({
   occupied: ['occupied', json.array(OCCUPIED)],
   topic: ['topic', json.optional(TOPIC)],
   isUsed: ['isUsed', json.boolean],
+  isLocal: ['isLocal', json.optional(json.boolean)],
   version: ['version', json.number],
   freeDiskBytes: ['freeDiskBytes', json.optional(json.number)],
   conversion: ['conversion', json.optional(json.string)],

@@ -94,6 +94,7 @@ export class Participant {
       occupied,
       topic: broker.find(topic) && topics.describe(topic),
       isUsed: hasHadMessages(broker.find(topic)?.own),
+      isLocal: broker.find(topic)?.isReplicated === false,
       version: entry?.version ?? 0,
       freeDiskBytes: sources.length > 0 ? this.#context.freeDiskBytes() : undefined,
       conversion: own?.id,

@@ -20,7 +20,7 @@ import { sourcesOf, type Survey, survey } from '../conversion/survey.ts'
 import { retryForQuorum } from '../deadline.ts'
 import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
-import { warnOfPartialChannels } from './partial-channels.ts'
+import { checkNotLocal, warnOfPartialChannels } from './partial-channels.ts'
 
 const ONE_PARTITION = { partitions: 1 }
 const CHECK_MS = 20
@@ -57,6 +57,7 @@ export async function bringHome(
   const found = await retryForQuorum(context, () => survey(context, topic.name))
   // The survey waits until this node has heard all others.
   if (!context.mayMove(topic)) return
+  checkNotLocal(topic, found.members)
   const isNeeded = hasOrderOrIds(found.members)
   const isStrict = isNeeded || !isAwaited()
   if (isStrict) checkComplete(found, isAwaited())

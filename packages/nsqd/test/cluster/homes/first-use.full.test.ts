@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import type { ChannelName, TopicName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
 import { TOPIC } from '../simulation/clients.ts'
@@ -79,4 +80,29 @@ test('the topics of one producer are led by all nodes', async () => {
     led.map(({ length }) => length),
     [3, 3, 3],
   )
+})
+
+test("one node's wider --replicated-topics does not change the channels of each host", async () => {
+  const flags = { replicatedTopics: 'other' }
+  const cluster = await new SimulatedCluster(SEED).withNodes(2, flags)
+  const { timeline } = cluster
+  const hosts = cluster.listening
+  for (const node of hosts) {
+    node.broker.topic(TOPIC as TopicName).channel(`host${node.nodeId}` as ChannelName)
+    assert.ok(await publishTo(cluster, node, { id: node.nodeId, key: 0 }))
+  }
+  const wider = cluster.add()
+  await timeline.pass(5_000)
+  assert.equal(await publishTo(cluster, wider, { id: 3, key: 0 }), false)
+  assert.match(wider.notes.join('\n'), /it is local on .*the same --replicated-topics/)
+
+  await timeline.wait(wider.stop())
+  const corrected = cluster.restart(wider, flags)
+  await timeline.pass(10_000)
+  assert.ok(await publishTo(cluster, corrected, { id: 3, key: 0 }))
+  assert.equal(shardsOf(cluster), undefined)
+
+  await cluster.change({ kind: 'set', values: { durability: 'replicated' } })
+  await timeline.pass(10_000)
+  assert.equal(shardsOf(cluster)?.length, 1)
 })
