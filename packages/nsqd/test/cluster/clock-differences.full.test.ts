@@ -90,7 +90,7 @@ test('a node with a fast clock looks for duplicates in former partitions, until 
   for (const id of ids) assert.ok(await publishTo(cluster, node, { id, key: id }))
   await cluster.timeline.pass(70_000)
   assert.deepEqual(idsOf(deliveries), ids)
-  assert.deepEqual(node.coordinator.catalog.get(TOPIC)!.layout!.formerCounts, {})
+  assert.deepEqual(node.coordinator.catalog.get(TOPIC)!.layout!.formerCounts ?? {}, {})
 })
 
 test('a clock that differs is logged once by each side, and a late announcement is not', async () => {

@@ -64,7 +64,7 @@ function ownerOn({ broker }: SimulatedNode, term: number, stored: MemoryCatalog)
 
 for (const hasSeenClaim of [true, false]) {
   test(`a deposed leader leaves its successor's run alone (has seen the claim: ${hasSeenClaim})`, async () => {
-    const { timeline, nodes } = await SimulatedCluster.start(SEED, 2)
+    const { timeline, nodes } = await SimulatedCluster.justUpgraded(SEED, 2)
     const stored = new MemoryCatalog()
     const deposed = ownerOn(nodes[0]!, 1, stored)
     const successor = ownerOn(nodes[1]!, 2, stored)

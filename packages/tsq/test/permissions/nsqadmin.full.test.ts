@@ -97,7 +97,7 @@ const DECLARED: Readonly<Record<string, readonly Row[]>> = {
   'GET /api/dead': reading(MINE, DEAD_LETTER),
   'GET /api/dead/groups': reading(MINE, ['error']),
   'GET /api/children': reading(`${MINE}&id=$id`, []),
-  'GET /api/queue-schedules': reading(TOPIC, []),
+  'GET /api/queue-schedules': reading(TOPIC, ['schedule']),
   'GET /api/keys': reading(MINE, ['key']),
   'GET /api/schedules/:name': reading('', ['schedule']),
   'GET /api/tail': reading(TOPIC, []),

@@ -70,8 +70,8 @@ const ROWS: readonly Row[] = [
   {
     settings: { rate: 5, rate_scope: 'cluster' },
     warning: /needs the number of nodes in rate_nodes/,
-    // A generated cluster replicates, and Admin follows a declaration with the number of nodes.
-    except: { 'cluster init': {}, declaration: {} },
+    // A generated cluster replicates.
+    except: { 'cluster init': {} },
   },
   // An operator's flags do not stop an application from starting.
   {

@@ -70,6 +70,7 @@ const VALUES: Record<string, string> = {
   queue: 'false',
   renew: 'false',
   replicated: 'false',
+  several_nodes: 'false',
   durable: 'false',
   partitions: '1',
   events: 'false',
