@@ -8,7 +8,7 @@ import { SEED } from '@tsq/testing'
 import { Admin, Consumer, EventBus, Queue } from '../../src/index.ts'
 import { preload } from '../contract/simulated/preload.ts'
 import { Process } from '../contract/simulated/process.ts'
-import { SETUPS, SimulatedSetup } from '../contract/simulated/setups.ts'
+import { QUEUE_SETUPS, SETUPS, SimulatedSetup } from '../contract/simulated/setups.ts'
 import { startNsqd } from '../support/tsq.ts'
 
 const ORDERS = [1, 2, 3, 4]
@@ -95,7 +95,9 @@ for (const [name, kind] of Object.entries(SETUPS).filter(([, { grows }]) => !gro
       }
     })
   })
+}
 
+for (const [name, kind] of Object.entries(QUEUE_SETUPS).filter(([, { grows }]) => !grows)) {
   test(`${name}: an archiver that subscribes first leaves the waiting jobs and events`, async () => {
     await preload()
     const process = new Process(SEED)
