@@ -49,8 +49,17 @@ async function createWithoutNode({ nodes, secrets }: Site): Promise<void> {
   const survivor = nodes[1]!.httpAddress
   using admin = new Admin({ nsqd: survivor, authSecret: secrets.admin, allowPartial: true })
   assert.deepEqual((await admin.createChannel('new', 'first')).failed, [])
-  const [topic] = (await admin.stats({ topic: 'new' })).topics
-  assert.equal(topic?.partitions?.length, 1)
+  // The request is for one node, which then gives the topic its leader within a second or two.
+  const topicNow = async () => (await admin.stats({ topic: 'new' })).topics[0]
+  await until(
+    'the topic has a leader',
+    async () => (await topicNow())?.partitions?.length === 1,
+    PATIENT,
+  )
+  assert.deepEqual(
+    (await topicNow())!.channels.map(({ name }) => name),
+    ['first'],
+  )
 }
 
 test('one node answers the generated users as the oracle does', { skip }, async (t) => {
