@@ -25,7 +25,8 @@ import { untilMoved } from './rolling.ts'
 import type { Workload } from './workload.ts'
 
 const CLUSTER = 'cluster'
-const NODES = ['nsqd-1', 'nsqd-2']
+/** All of them, because 0.9.0's library chooses a parent's node by its id. */
+const NODES = ['nsqd-1', 'nsqd-2', 'nsqd-3', 'nsqd-4', 'nsqd-5']
 const QUEUES = ['unpartitioned', 'six'].flatMap(queuesOf)
 
 const logsOf = (queue: string): string[] => (queue.startsWith('six') ? [PARTITIONS] : NODES)
