@@ -1,4 +1,4 @@
-import { boolean, integer } from '@tsq/daemon'
+import { boolean, duration, integer } from '@tsq/daemon'
 
 const GROUP = 'Without effect'
 
@@ -23,6 +23,22 @@ export const ignoredOptions = {
     default: 20,
     group: GROUP,
     deprecated: 'tsq does not scan queues',
+    doc: 'has no effect',
+  }),
+  adoptAfterMs: duration({
+    flag: 'adopt-after',
+    default: 0,
+    min: 0,
+    group: GROUP,
+    deprecated: 'a replicated topic fails over to another leader, and no backlog is adopted',
+    doc: 'has no effect',
+  }),
+  adoptStoppedAfterMs: duration({
+    flag: 'adopt-stopped-after',
+    default: 0,
+    min: 0,
+    group: GROUP,
+    deprecated: 'a replicated topic fails over to another leader, and no backlog is adopted',
     doc: 'has no effect',
   }),
   // Not deprecated, because the units and manifests of release 0.9.0 set it, and would each log a warning.

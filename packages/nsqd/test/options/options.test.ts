@@ -83,15 +83,17 @@ describe('the options of nsqd', () => {
     }
   })
 
-  it('accept NSQ flags that have no effect here, with a warning', () => {
+  it('accept flags of NSQ and of earlier releases that have no effect here, with a warning', () => {
     const given = resolve([
       '--verbose',
       '--worker-id',
       '--queue-scan-worker-pool-max=8',
       '--queue-scan-selection-count=40',
+      '--adopt-after=9s',
+      '--adopt-stopped-after=0',
     ])
     if (given.kind !== 'options') assert.fail(JSON.stringify(given))
-    assert.equal(given.warnings.length, 4)
+    assert.equal(given.warnings.length, 6)
   })
 
   it('accept topic settings only from the file, and validate them', () => {
