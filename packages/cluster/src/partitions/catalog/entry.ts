@@ -167,7 +167,10 @@ export interface TopicEntry extends Scope {
   /** The latest one. It is obsolete if the topic was deleted since. */
   restore?: Restore | undefined
   conversions?: Conversions | undefined
-  /** For a partitioned topic: the nodes' streams and data paths that may still have messages of it. */
+  /**
+   * For a partitioned topic: the nodes' streams and data paths that may still have messages of it.
+   * Before that, see `joiningNodes`.
+   */
   outside?: readonly string[] | undefined
   /** Only in the entry that `DeletedStreams` keeps. */
   nodeStreams?: InheritedState | undefined

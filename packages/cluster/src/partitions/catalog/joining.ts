@@ -13,8 +13,26 @@ import {
 import type { ChannelName } from '@tsq/protocol'
 
 import type { Catalog } from './catalog.ts'
-import { applyChange, beginChange, type LocalScope, type LocalTopic } from './changes.ts'
+import {
+  applyChange,
+  beginChange,
+  type LocalScope,
+  type LocalTopic,
+  setOutside,
+} from './changes.ts'
 import { channelIn, fixedSettings, settingsOf, type TopicEntry, widthOf } from './entry.ts'
+
+/** With a node id, it stands in `TopicEntry.outside` until the topic has a partition. */
+const JOINING = 'joining:'
+
+/**
+ * The ids of the nodes that have brought a topic without partitions along. Such a node is not
+ * announced until it has opened its logs, which takes seconds for a large backlog.
+ */
+export function joiningNodes(entry: TopicEntry | undefined): number[] {
+  const names = entry?.outside?.filter((one) => one.startsWith(JOINING)) ?? []
+  return names.map((one) => Number(one.slice(JOINING.length)))
+}
 
 /** Call before the replicated topics are opened. It can be repeated. @throws errors of NATS or the disk. */
 export async function shareQueues(broker: Broker, catalog: Catalog): Promise<void> {
@@ -26,6 +44,8 @@ export async function shareQueues(broker: Broker, catalog: Catalog): Promise<voi
       if (entry.deleted !== undefined) return false
       if (!beginChange(entry, broker.clock.wallMs(), `join-${broker.nodeId}-${epoch}`)) return false
       share(entry, undefined, queue)
+      if (entry.layout === undefined)
+        setOutside(entry, [...(entry.outside ?? []), `${JOINING}${broker.nodeId}`])
       for (const channel of queue.channels) {
         const known = entry.channels.find((one) => one.name === channel.name)
         if (known?.deleted === undefined) share(entry, channel.name, channel)

@@ -5,6 +5,7 @@ import type { Topic } from '@tsq/broker'
 import { pause } from '../../replication/retry.ts'
 import { beginChange, partition, type Partitioning } from '../catalog/changes.ts'
 import { PAUSE_MS } from '../catalog/entry.ts'
+import { joiningNodes } from '../catalog/joining.ts'
 import { agreementOf, askToAgree } from '../conversion/agreement.ts'
 import type { ConversionRequest } from '../conversion/conversion.ts'
 import type { Converter } from '../conversion/converter.ts'
@@ -60,7 +61,10 @@ export async function bringHome(
   checkNotLocal(topic, found.members)
   const isNeeded = hasOrderOrIds(found.members)
   const isStrict = isNeeded || !isAwaited()
-  if (isStrict) checkComplete(found, isAwaited())
+  if (isStrict) {
+    checkJoined(context, topic, found)
+    checkComplete(found, isAwaited())
+  }
   warnOfPartialChannels(topic, found.members)
   if (isWorthCopying(topic, found, isNeeded)) {
     try {
@@ -70,6 +74,21 @@ export async function bringHome(
     }
   }
   if (topic.router === undefined) await createHome(context, topic, found)
+}
+
+/** @throws {ResizeFailed} while a node that has brought the topic along has not answered. */
+function checkJoined(
+  { catalog, peers }: HomingContext,
+  { name }: Topic,
+  { members }: Survey,
+): void {
+  const answered = peers.all.filter(({ id }) => members.some((one) => one.id === id))
+  for (const nodeId of joiningNodes(catalog.get(name))) {
+    if (answered.some((one) => one.nodeId === nodeId)) continue
+    throw new ResizeFailed(
+      `node ${nodeId} has joined with its messages, and has not opened them yet. If that node is gone, run "tsq topic set ${name} partitions=1"`,
+    )
+  }
 }
 
 /** @throws {ResizeFailed} unless the nodes' answers show all that the home must keep. */

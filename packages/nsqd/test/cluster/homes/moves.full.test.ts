@@ -84,3 +84,28 @@ test('the stream of a node that is gone waits for a free shard, and names the wa
   const deliveries = subscribe(cluster, ({ respond }) => respond('FIN'))
   assert.ok(await timeline.until(() => deliveries.length > 0, 180_000))
 })
+
+test('a queue gets no empty home while the node that has joined with it opens its backlog', async (t) => {
+  const world = await World.start()
+  const { a, b, c, cluster } = world
+  await world.add(a, 1, 2)
+  await cluster.timeline.wait(a.stop())
+  await world.resume(b, c)
+  a.joinCluster(11)
+  const starting = a.start()
+  await cluster.timeline.pass(1)
+  const { broker, clock } = cluster.nodes.at(-1)!
+  const open = broker.replicated.open.bind(broker.replicated)
+  t.mock.method(broker.replicated, 'open', (renews: boolean) => {
+    open(renews)
+    clock.pauseFor(10_000)
+  })
+  await cluster.timeline.pass(9_000)
+  const entry = () => world.process(2).coordinator.catalog.get('q')!
+  assert.equal(entry().layout, undefined)
+  await cluster.timeline.wait(starting)
+  await cluster.timeline.pass(10_000)
+  await world.add(b, 1, 2)
+  assert.equal((await world.counts()).waiting, 2)
+  assert.deepEqual([entry().layout!.partitions.length, entry().outside], [1, undefined])
+})
