@@ -25,6 +25,8 @@ import { checkNotLocal, warnOfPartialChannels } from './partial-channels.ts'
 
 const ONE_PARTITION = { partitions: 1 }
 const CHECK_MS = 20
+/** How long one attempt waits for a joining node. Less than the wait of clients, so that they get the reason. */
+const JOINING_WAIT_MS = 15_000
 /** How long one wait for a conversion lasts. The wait is repeated until the conversion ends. */
 const CONVERSION_WAIT_MS = 60_000
 
@@ -54,6 +56,7 @@ export async function bringHome(
   while (topic.own.fanout.isSuspended && !topic.isExiting) await pause(clock, CHECK_MS, signal)
   if (topic.router !== undefined) return convert(context, topic, true)
   await retryForQuorum(context, () => catalog.refresh())
+  await awaitJoining(context, topic)
   if (topic.router !== undefined || topic.isExiting) return
   const found = await retryForQuorum(context, () => survey(context, topic.name))
   // The survey waits until this node has heard all others.
@@ -76,6 +79,15 @@ export async function bringHome(
   if (topic.router === undefined) await createHome(context, topic, found)
 }
 
+/** Resolves once the nodes that have brought the topic along are announced, or the wait is over. */
+async function awaitJoining(context: HomingContext, { name }: Topic): Promise<void> {
+  const { catalog, clock, peers, signal } = context
+  const isAnnounced = (nodeId: number): boolean => peers.all.some((one) => one.nodeId === nodeId)
+  const endMs = clock.now() + JOINING_WAIT_MS
+  while (clock.now() < endMs && !joiningNodes(catalog.get(name)).every(isAnnounced))
+    await pause(clock, CHECK_MS, signal)
+}
+
 /** @throws {ResizeFailed} while a node that has brought the topic along has not answered. */
 function checkJoined(
   { catalog, peers }: HomingContext,
@@ -83,8 +95,11 @@ function checkJoined(
   { members }: Survey,
 ): void {
   const answered = peers.all.filter(({ id }) => members.some((one) => one.id === id))
+  const streams = members.flatMap(({ report }) => report.streams)
   for (const nodeId of joiningNodes(catalog.get(name))) {
-    if (answered.some((one) => one.nodeId === nodeId)) continue
+    // A node that had a stream from 0.9.0 may be gone, and its stream restored.
+    const isRestored = streams.some((one) => one.startsWith(`${nodeId}_`))
+    if (isRestored || answered.some((one) => one.nodeId === nodeId)) continue
     throw new ResizeFailed(
       `node ${nodeId} has joined with its messages, and has not opened them yet. If that node is gone, run "tsq topic set ${name} partitions=1"`,
     )
