@@ -24,10 +24,11 @@ export function awaitSwitchover(
     const isPublish = PUBLISHING.test(route.path)
     // A publish opens its topic before it stores anything, so it can run again.
     const publish: Route['handle'] = (request) => {
-      const again = (error: unknown): Promise<Awaited<ReturnType<Route['handle']>>> =>
-        error instanceof Switchover
-          ? error.ended.then(() => handle(request))
-          : Promise.reject(error as Error)
+      const again = async (failure: unknown): Promise<Awaited<ReturnType<Route['handle']>>> => {
+        if (!(failure instanceof Switchover)) throw failure
+        await failure.ended
+        return handle(request)
+      }
       try {
         const response = route.handle(request)
         return response instanceof Promise ? response.catch(again) : response

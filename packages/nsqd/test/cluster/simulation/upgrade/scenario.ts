@@ -26,6 +26,12 @@ interface Body {
   readonly key: number
 }
 
+function isMoved({ replication, coordinator, broker }: SimulatedNode): boolean {
+  const topic = broker.find(TOPIC)
+  if (replication.streamName !== undefined || topic?.router === undefined) return false
+  return !coordinator.hasEarlierLog(topic.name)
+}
+
 export async function runUpgrade(seed: number): Promise<readonly string[]> {
   const cluster = new SimulatedCluster(seed)
   cluster.useLocalTopic()
@@ -133,10 +139,6 @@ class Scenario {
 
   #untilMoved(): Promise<boolean> {
     const { nats, timeline } = this.#cluster
-    const isMoved = ({ replication, coordinator, broker }: SimulatedNode): boolean =>
-      replication.streamName === undefined &&
-      broker.find(TOPIC)?.router !== undefined &&
-      !coordinator.hasEarlierLog(broker.find(TOPIC)!.name)
     const isDone = () => nats.nodes.byName.size === 0 && this.#cluster.listening.every(isMoved)
     return timeline.until(isDone, RECOVERY_MS, 500)
   }
