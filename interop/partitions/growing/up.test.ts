@@ -36,7 +36,10 @@ test('the node of tsq up grows with full queues, and a backup of the cluster has
       application describe > before
       down; ${up}; ${wait}`),
     ...guides.blocksIn(guide).filter(({ commands }) => commands.includes('tsq cluster grow')),
-    { commands: 'tsq cluster grow\n', printed: 'nothing is left to move of 4 topics\nnothing was changed\n' },
+    {
+      commands: 'tsq cluster grow\n',
+      printed: 'nothing is left to move of 4 topics\nnothing was changed\n',
+    },
     unprinted(`application describe | diff before -
       tsq backup $(nats) cluster.tsqbackup
       if tsq restore --replace $(nats) cluster.tsqbackup 2> refusal; then exit 1; fi
