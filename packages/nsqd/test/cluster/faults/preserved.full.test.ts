@@ -65,7 +65,7 @@ test('stalled-channel: the streams stay small while traffic passes a backlog, an
     peakBytes = Math.max(peakBytes, bytes)
   }
   // Twice the backlog of 10 kB, and the traffic of 35 s with its headers and checkpoints. 200 kB have passed.
-  assert.ok(peakBytes <= 2 * 11_000 + 35 * 1_400, `the stream peaked at ${peakBytes} bytes`)
+  assert.ok(peakBytes <= 2 * 11_000 + 35 * 1_300, `the stream peaked at ${peakBytes} bytes`)
   await cluster.timeline.pass(2_000)
   await replaceAll()
   assert.deepEqual((await take('busy c', unread.length)).toSorted(), unread.toSorted())
